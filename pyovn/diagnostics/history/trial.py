@@ -81,8 +81,8 @@ class Trial:
         database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
         self._rows, preview.rows = rows, changes
         preview.transact([])
-        if bindings := self._lost_bindings():
-            preview.stores[1].transact(bindings)
+        if updates := [*self._lost_bindings(), *self._logged_sessions()]:
+            preview.stores[1].transact(updates)
             preview.transact([])
 
     def _lost_bindings(self) -> list[Update]:
@@ -96,4 +96,15 @@ class Trial:
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
                 if row.virtual_parent is None:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"virtual_parent": holder}))
+        return updates
+
+    def _logged_sessions(self) -> list[Update]:
+        """Give the BFD sessions the status that the northbound database had in this state."""
+        updates = []
+        for session in self.preview.stores[0].rows(nb.BFD).values():
+            logged = self._rows.get((nb.BFD, session.uuid))
+            status = logged.status if isinstance(logged, nb.BFD) else None
+            for row in self.preview.stores[1].find(sb.BFD, "logical_port", session.logical_port):
+                if status and row.dst_ip == session.dst_ip and row.status != status:
+                    updates.append(Update(sb.BFD, by_uuid(row.uuid), {"status": status}))
         return updates

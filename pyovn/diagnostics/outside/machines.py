@@ -36,6 +36,7 @@ from pyovn.diagnostics.outside.routers import (
     is_routed_only_by_ovn,
     physical_routers,
     routing_table,
+    stated_gateways,
     stated_machines,
     stated_routers,
 )
@@ -212,7 +213,8 @@ def absent_from_segment(network: ReadNetwork, port: LogicalPort) -> RangeSet:
     """The addresses that no machine on the segment behind a physical port has. Only a complete segment shows any."""
     if not any(entry.complete and network.segment(port)[0] in entry.networks for entry in network.outside.segment):
         return RangeSet.of(())
-    machines = [*external_gateways(network, port.datapath), *map(address_of, stated_machines(network))]
+    gateways = (stated_gateways if network.outside.router else external_gateways)(network, port.datapath)
+    machines = [*gateways, *map(address_of, stated_machines(network))]
     machines += (own for each in network.ports(port.datapath, "external") for own in addresses_in(each.addresses))
     return ANY_ADDRESS[True] - exactly(each.ip for each in machines) - subnets([address_of("fe80::/64")], ipv6=True)
 

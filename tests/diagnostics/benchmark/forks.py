@@ -8,7 +8,8 @@ import pickle
 import signal
 import traceback
 
-LIMIT_S = 600
+LIMIT_S = 60
+"""The CPU time of one fork."""
 
 
 class Crash(Exception):
@@ -20,8 +21,7 @@ def in_fork(function, *arguments, limit_s=LIMIT_S):
     if not (child := os.fork()):
         try:
             gc.disable()
-            signal.signal(signal.SIGALRM, signal.SIG_DFL)
-            signal.alarm(limit_s)
+            signal.setitimer(signal.ITIMER_PROF, limit_s)
             try:
                 result = function(*arguments)
             except Exception:
@@ -34,7 +34,7 @@ def in_fork(function, *arguments, limit_s=LIMIT_S):
     with open(reader, "rb") as pipe:
         data = pipe.read()
     os.waitpid(child, 0)
-    result = pickle.loads(data) if data else Crash(f"the fork has ended without a result; its limit was {limit_s} s")
+    result = pickle.loads(data) if data else Crash(f"the fork has ended without a result; its limit was {limit_s} s of CPU time")
     if isinstance(result, Crash):
         raise result
     return result

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from pyovn.diagnostics.network.outside_model import Outside
 from pyovn.lab import Network
 from pyovn.packet.flow import ICMP, TCP, UDP
 from pyovn.schemas import nb
@@ -43,6 +44,8 @@ class Site:
     """Connections that may work."""
     announcing: list[Machine] = field(default_factory=list)
     """The VMs that claim a virtual address. Like keepalived, they repeat their gratuitous ARP."""
+    outside: Outside | None = None
+    """The model of the outside for all availability zones together, if there are several."""
 
     def works(self, probe: Probe, attempts: int = 2) -> bool:
         """Whether a new connection is answered. The first may be lost while a router learns an address, or a load balancer a client."""

@@ -20,6 +20,8 @@ from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6
 
 _BUILT_IN_FAULTS = re.compile(r"lsp-set-enabled m|enabled=false|\bchecked\b|--id=@check |02:00:00:00:de:ad|@bfd")
 """The commands by which a random cloud gets a fault on purpose."""
+_DISTRIBUTED = re.compile(r"(lr-nat-add \S+ dnat_and_snat \S+ \S+) m\S+ \S+")
+"""A distributed floating IP, which does not work behind a centralized router port."""
 
 
 def build(seed: int) -> Site:
@@ -44,6 +46,8 @@ def _repair(cloud) -> None:
         for command in cloud.commands
         if not (_BUILT_IN_FAULTS.search(command) or command.startswith(on_vlans) or (has_bfd and "@route" in command))
     ]
+    if any("reside-on-redirect-chassis=true" in command for command in cloud.commands):
+        cloud.commands[:] = [_DISTRIBUTED.sub(r"\1", command) for command in cloud.commands]
     for host, settings in cloud.settings.items():
         if not any(setting.startswith("ovn-bridge-mappings") for setting in settings):
             settings.append(f"ovn-bridge-mappings={cloud.mapping(host, 'br-ex')}")
@@ -90,17 +94,19 @@ def _site(kind, lab, cloud, parts) -> Site:
     for machine in cloud.machines:
         if machine.name not in cloud.trunks:
             lab.must(machine.node, f"ovs-vsctl set Interface {machine.name} external_ids:attached-mac='\"{format_mac(machine.mac)}\"'")
-    outside = wires.description()
+    outside, all_guests = wires.description(), []
     for part in parts:
         own = {machine.name: machine for machine in part.machines}
         guests = tuple(_with_gateway(cloud, guest, own[guest.port]) for guest in outside.guest if guest.port in own)
+        all_guests += guests
         foreign = {address for other in parts for address in _on_provider_network(other)} - _on_provider_network(part)
         machines = tuple(model.Machine(address, "physnet", cloud.vlan) for address in sorted(foreign))
         for host in part.hosts:
             lab.nodes[host].shell.files.write(OUTSIDE_FILE, format_outside(replace(outside, guest=guests, machine=machines)))
     centrals = {host: part.hosts[0] for part in parts for host in part.hosts}
     ports = {machine.name: machine.name for machine in cloud.machines}
-    return Site(kind, lab, wires, centrals, ports, list(_candidates(cloud)), cloud.announcing)
+    together = replace(outside, guest=tuple(all_guests)) if len(parts) > 1 else None
+    return Site(kind, lab, wires, centrals, ports, list(_candidates(cloud)), cloud.announcing, together)
 
 
 def _on_provider_network(zone) -> set[str]:

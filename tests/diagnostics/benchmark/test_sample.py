@@ -46,3 +46,9 @@ def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_
     site.lab.must("node1", "ovn-nbctl --wait=hv lrp-del r1-s1")
     answer = tools.why(site, probe, on_hosts=False)
     assert not site.works(probe) and answer["verdict"] != "yes" and "no router port r1-s1" in answer["sentence"]
+
+
+@pytest.mark.xfail(strict=True, reason="the model of the outside has no MAC addresses, so a static MAC binding is believed")
+def test_wrong_static_mac_binding_of_the_physical_router_is_noticed():
+    lab = lab_with("static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be")
+    assert pings(lab, "1.1.1.1") == why(lab, "vm1 internet")["reached"]

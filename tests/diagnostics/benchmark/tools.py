@@ -7,7 +7,11 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
+from pyovn.cli.why.text import as_json
+from pyovn.diagnostics.network.errors import Unclear
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
+from tests.diagnostics.reach.cloud_questions import OUTSIDE
+from tests.diagnostics.reach.zones import AllZones
 
 _PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b)[A-Z][A-Z_]+[46]?(?![\w-])")
 _PROGRAMS = ("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl ", "ovn-ctl ", "ovs-ctl ", "ip ", "systemctl ", "pyovn undo ")
@@ -31,7 +35,21 @@ def why_on(site: Site, probe: Probe, host: str, options: str = "--no-preview", *
     outcome = site.lab.sh(host, f"pyovn why --json {options} {site.question(probe, central)}")
     if not outcome.out:
         return {"verdict": "refused", "host": host, "sentence": outcome.err.strip().rpartition("\n")[2]}
-    found = json.loads(outcome.out)
+    return _summary(json.loads(outcome.out), host)
+
+
+def why_in_all_zones(site: Site, probe: Probe) -> dict:
+    """The answer from copies of the databases of all zones."""
+    centrals = list(dict.fromkeys(site.centrals.values()))
+    words = site.question(probe, site.centrals.get(probe.sender.node, centrals[0])).split()
+    try:
+        answer = AllZones(site.lab, centrals).why(words, site.outside)
+    except Unclear as error:
+        return {"verdict": "refused", "host": centrals[0], "sentence": str(error)}
+    return _summary(json.loads(as_json(answer)), next((each for each in centrals if each in answer.zone), centrals[0]))
+
+
+def _summary(found: dict, host: str) -> dict:
     verdict = "unknown" if not found["certain"] else "no" if not found["reached"] else "yes"
     if verdict == "yes" and (found["always"] is not True or "availability zone" in found["sentence"]):
         verdict = "partly"
@@ -51,7 +69,7 @@ def zones_of(site: Site, probe: Probe) -> list[str]:
 
 def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()) -> dict:
     """Ask as the manual advises: in the zones of both ends, and with `on_hosts` also on the hosts, until the answer has a fix that
-    was not `tried` yet.
+    was not `tried` yet. The last resort is a question about all zones.
     """
 
     def is_new(answer: dict) -> bool:
@@ -65,6 +83,13 @@ def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()
             answers.append(why_on(site, probe, host))
             if is_new(answers[-1]) or (answers[-1]["verdict"] == "no" and not _points_to_host(answers[-1])):
                 break
+    if on_hosts and site.outside and not any(map(is_new, answers)):
+        answers.append(why_in_all_zones(site, probe))
+        if answers[-1]["verdict"] == "yes":
+            # Copies do not show the faults that only a host knows, so ask in the other zones too, about a sender outside.
+            others = [each for each in dict.fromkeys(site.centrals.values()) if each not in places and not probe.receiver]
+            found = (why_on(site, probe._replace(sender=OUTSIDE), host) for host in others)
+            answers += [each for each in found if any(note.startswith(f"on {each['host']}, ") for note in each.get("notes", ()))]
     order = ("no", "unknown", "refused", "partly", "yes")
     return min(answers, key=lambda answer: (not is_new(answer), order.index(answer["verdict"]))) | {"first": answers[0]["verdict"]}
 

@@ -12,8 +12,9 @@ import re
 from collections import Counter
 from contextlib import closing
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from ipaddress import ip_address
+from itertools import product
 from random import Random
 
 from pyovn.cli.why.across_zones import answer_across
@@ -126,22 +127,29 @@ def _answer(lab, zone, question):
 class AllZones:
     """A copy of the databases of all zones."""
 
-    def __init__(self, lab, zones):
+    def __init__(self, lab, centrals):
         sources = []
-        for host, module in ((zone.hosts[0], module) for zone in zones for module in (nb, sb)):
+        for host, module in product(centrals, (nb, sb)):
             database = lab.nodes[host].reach(f"unix:/var/run/ovn/ovn{module.__name__[-2:]}_db.sock", module.SCHEMA).named(module.SCHEMA)
             with closing(Local(database)) as store:
                 sources.append(LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, store.take_changes()))
         self._zones = Zones(sources, print, lambda text: None)
-        self._whole = self._zones.network()
+
+    @cached_property
+    def _whole(self):
+        return self._zones.network()
+
+    def why(self, words, outside=DEFAULTS):
+        """The untested answer, for which only the necessary zones are loaded."""
+        network = self._zones.network_for(words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=outside)
+        return answer_across(network, words, ["no-preview"])
 
     def compare(self, question, arrives, is_answered, retry):
-        """The result for a question, given the fate of real packets, and a description. `why` loads only the zones that it needs.
-        `retry` tries other source ports, which choose other backends.
+        """The result for a question, given the fate of real packets, and a description. `retry` tries other source ports, which
+        choose other backends.
         """
         words = question.split()
-        network = self._zones.network_for(words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=DEFAULTS)
-        why = answer_across(network, words, ["no-preview"])
+        why = self.why(words)
         must, never = (check(self._whole, line, True) for line in parse_expectations("-", f"must {question}\nnever {question}"))
         line = f"{question}: {why.verdict.name}, {why.sentence}; must is {must.result}, never is {never.result}"
         if why.incomplete or must.incomplete:
@@ -215,7 +223,7 @@ def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     """Ask random questions in the cloud for `seed`. Returns the number of each kind of result, and a line for each wrong answer."""
     cloud, zones = plan_zones(seed)
     wires, results, wrong = CloudWires(bring_up(zones), cloud), Counter(), []
-    machines, together = [*cloud.machines, OUTSIDE], AllZones(wires.network, zones)
+    machines, together = [*cloud.machines, OUTSIDE], AllZones(wires.network, [zone.hosts[0] for zone in zones])
     targets = [(each, _text(each, ipv6=ipv6)) for each in machines for ipv6 in (False, True)[: 1 + cloud.has_ipv6]]
     targets += [(None, address) for address in cloud.addresses]
     pairs = [(sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)]

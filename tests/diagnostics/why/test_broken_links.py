@@ -45,6 +45,8 @@ CASES = {
         "and works only in outside",
     ),
     "MAC address of the health checks": ("set NB_Global . options:svc_monitor_mac='02:00:00:00:01:03'", "10.0.1.3", "NB_Global reserves"),
+    "host address on a router port": ("set Logical_Router_Port r1-db networks=10.0.2.1/32", "10.0.2.2", "r1-db has 10.0.2.1/32"),
+    "gateway port on another host": ("lrp-set-gateway-chassis r1-db node1", "10.0.2.2", "all VMs of its switch are on node2"),
     "second router without SNAT": (f"{SECOND_ROUTER} -- lr-nat-del r1", "172.16.0.2", "none of its NAT rules covers"),
     "second router without a link": (f"{SECOND_ROUTER} -- lsp-del far-r2", "172.16.0.2", "no port for the router port r2-far"),
     "second router without a physical network": (f"{SECOND_ROUTER} -- lsp-del far-ln", "172.16.0.2", "172.16.0.2 belongs to router r2"),

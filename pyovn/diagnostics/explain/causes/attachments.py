@@ -32,6 +32,7 @@ from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl
+from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -49,6 +50,8 @@ def cut_off(question: Question, leg: Leg) -> Evidence | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port, address = question.receiver(leg), leg.seen_destination
     if port is None or (wanted := parse_address(address)) is None:
+        return None
+    if any(gateway.covers(wanted) for gateway in external_gateways(question.network, port.datapath)):
         return None
     routers = (own for _, own in question.network.routers(port.datapath) if own.ipv6 == wanted.ipv6)
     return None if any(own.covers(wanted) or not own.has_subnet for own in routers) else without_router(question, port, address)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
@@ -63,18 +63,29 @@ def empty_template(question: Question, leg: Leg) -> Evidence | None:
 
 
 def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
-    """The cause if one of these load balancers has a VIP for the packet's L4 port, but the host lacks one of its template variables."""
+    """The cause if one of these load balancers has a VIP for the packet's L4 port, but a template variable of the host is wrong."""
     network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
     attached = balancers_of(network, step.datapath.uuid)
     for row in rows:
         if row.uuid in attached and _protocol(row) == traffic.protocol:
             for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
                 used_names = template_names(f"{vip} {row.vips[vip]}")
-                if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
-                    fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
-                    value = destination_of(step) if vip.rpartition(":")[0].strip("[]") == f"^{min(missing)}" else "IP"
-                    remedy = _define(question, chassis.name, min(missing), value)
-                    return Evidence(fact, Row("Chassis_Template_Var", chassis.name, "variables"), (remedy,))
+                if chassis and used_names and (cause := _wrong_variable(question, step, chassis.name, vip, used_names)):
+                    return replace(cause, sentence=f"{balancer_title(question, row)} has the VIP {vip}, but {cause.sentence}")
+    return None
+
+
+def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]) -> Evidence | None:
+    """The cause if a host lacks one of these variables, or if the one that stands for a VIP's address is no address of its router."""
+    network, address = question.network, destination_of(step)
+    values, own = network.template_variables(step.host, step.datapath.uuid)[0], vip.rpartition(":")[0].strip("[]").removeprefix("^")
+    decided, value = Row("Chassis_Template_Var", chassis, "variables"), values.get(own, address)
+    for name in sorted(set(names) - values.keys()):
+        remedy = _define(question, chassis, name, address if name == own else "IP")
+        return Evidence(f"{chassis} has no template variable {name}", decided, (remedy,))
+    is_own = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
+    if step.datapath.is_router and not is_own and value != address and (":" in value) == question.ipv6:
+        return Evidence(f"on {chassis}, {own} is {value}, and not {address}", decided, (_define(question, chassis, own, address),))
     return None
 
 

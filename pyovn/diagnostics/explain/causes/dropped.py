@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.explain.causes.health_checks import taken_by_probes
@@ -14,7 +15,7 @@ from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, u
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
 from pyovn.diagnostics.explain.causes.route_commands import network_of
-from pyovn.diagnostics.explain.causes.routes import by_policy, looping, nowhere_translated, strayed, unresolved, unrouted
+from pyovn.diagnostics.explain.causes.routes import by_policy, chosen_hop, looping, nowhere_translated, strayed, unresolved, unrouted
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
@@ -30,7 +31,7 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
     port = question.network.port(row.name) if row else None
     found = next(disabled(question, port, row), None) if port and row else None
-    return found or _unexplained(last)
+    return found or _misrouted(question, leg, last) or _unexplained(last)
 
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -75,7 +76,17 @@ def dropped(question: Question, leg: Leg) -> Evidence:
     if last is not None and (leg.resolved or is_refused) and (reason := drop_reason(last.stage, last.match, last.actions)):
         cause = _EXPLAIN[reason](question, leg, last)
         return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
-    return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
+    if last is None or not leg.resolved:
+        return unanswered(question, leg)
+    return _misrouted(question, leg, last) or _unexplained(last)
+
+
+def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+    """The cause that names the last route or policy, if the switch after it cannot deliver a packet to that next hop."""
+    routers = [step.datapath for step in leg.tables if step.datapath.is_router]
+    steps = [step for step in leg.tables if routers and step.datapath is routers[-1]]
+    chosen = chosen_hop(question, leg, steps) if last.stage == Stage.LS_IN_L2_LKUP else None
+    return chosen and replace(chosen, sentence=f"{place(last.datapath)} cannot deliver it to {chosen.sentence}")
 
 
 def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evidence:

@@ -16,6 +16,7 @@ from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.permissions import HIGHEST
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
@@ -74,6 +75,19 @@ def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | Non
         yield _no_gateway(question, gateway)
     elif switch and network.localnets(switch.uuid):
         yield from _without_bridge(question, network.host_of(gateway), switch.uuid)
+
+
+def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
+    """The cause if a VM sends to a gateway port on another host. The fix moves the gateway only if all VMs of its switch share a host."""
+    network, side = question.network, question.network.peer(port)
+    column = Row("Logical_Router_Port", port.name, "gateway_chassis")
+    fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
+    bound = {vm.chassis for vm in network.ports(side.datapath, "") if vm.chassis} if side else set()
+    hosts = [host for host in all_hosts(network) if bound == {host.uuid}]
+    if not hosts:
+        return Evidence(fact, column)
+    remedy = _renamed_member(question, column, hosts) or (nbctl("lrp-set-gateway-chassis", port.name, hosts[0].name, HIGHEST),)
+    return Evidence(f"{fact}, but all VMs of its switch are on {hosts[0].title}", column, remedy)
 
 
 def _no_gateway(question: Question, port: LogicalPort) -> Evidence:

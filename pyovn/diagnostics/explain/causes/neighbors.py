@@ -16,11 +16,11 @@ from pyovn.diagnostics.explain.causes.attachments import (
     without_localnet,
     without_router,
 )
-from pyovn.diagnostics.explain.causes.hosts import gateway_faults
+from pyovn.diagnostics.explain.causes.hosts import distant_gateway, gateway_faults
 from pyovn.diagnostics.explain.causes.router_ports import disabled_router, missing_router, subnet_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address, text_of
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_place
 from pyovn.diagnostics.outside.guests import held_by, may_use
@@ -68,6 +68,9 @@ def unanswered(question: Question, leg: Leg) -> Evidence:
         found = disabled_router(question, row) if row else None
         if found is not None:
             return found
+        gateway = question.network.port(PortOptions.chassis_redirect_port(side.options)) if row else None
+        if gateway and gateway.chassis not in ("", leg.port.chassis) and not question.network.localnets(switch.uuid):
+            return distant_gateway(question, side)
     is_gateway = leg.next_hop != leg.destination
     cause = missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg) if is_gateway else None
     return cause or _not_beside(question, leg, leg.next_hop)
@@ -165,8 +168,7 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
         if cause := next(gateway_faults(question, port), None):
             return cause
-        fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
-        return Evidence(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
+        return distant_gateway(question, port)
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
     return found or Evidence(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
@@ -185,6 +187,10 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
             return _only_secured(
                 port, entries, f"no port of switch {name} has the MAC address {mac}; only the port_security of {called(port)} lists it"
             )
+    for step in [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE][-1:]:
+        hop = text_of(step.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
+        if cause := missing_router(question, last.datapath, hop, is_next_hop=hop != leg.seen_destination):
+            return cause
     return Evidence(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
 
 

@@ -8,7 +8,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import ips_of, owners
+from pyovn.diagnostics.endpoints.lookup import guest_addresses, ips_of, owners
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
@@ -16,7 +16,7 @@ from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
-from pyovn.diagnostics.explain.causes.router_ports import missing_router
+from pyovn.diagnostics.explain.causes.router_ports import missing_router, subnet_of, without_subnet
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row, unused_route
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -79,7 +79,20 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
     remedy = nbctl(*commands.route_options(table), *words)
     fact += (f" in the route table {table}" if table else "") + _denied(question, router, destination)
-    return cut_off(question, leg) or _in_other_table(question, last, fact) or Evidence(fact, decided, (remedy,))
+    cause = cut_off(question, leg) or _narrow_port(question, leg, router, fact) or _in_other_table(question, last, fact)
+    return cause or Evidence(fact, decided, (remedy,))
+
+
+def _narrow_port(question: Question, leg: Leg, router: Datapath, fact: str) -> Evidence | None:
+    """The cause if a router is on the receiver's switch, but has only a host address of its subnet."""
+    receiver, subnet = question.receiver(leg), subnet_of(leg.seen_destination)
+    switch = question.network.datapath(receiver.datapath) if receiver else None
+    for port, own in question.routers(switch) if switch else ():
+        row = question.northbound.named(nb.LogicalRouterPort, port.name)
+        if switch and row and port.datapath == router.uuid and own.ip in subnet and own.network.num_addresses == 1:
+            cause = without_subnet(question, row, switch, subnet)
+            return replace(cause, sentence=f"{fact}: {cause.sentence}")
+    return None
 
 
 def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence | None:
@@ -134,7 +147,7 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     is_on_link = port is None or any(is_within(hop, own.with_length) for own in addresses_in(port.addresses))
     if hop != address and is_on_link and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
-    if chosen := _chosen(question, leg, here):
+    if chosen := chosen_hop(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = cause.is_lost and not cause.remedy
@@ -172,7 +185,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         return cause
     if not routed or leg.seen_destination in ips_of(port):
         return Evidence(f"it arrives at {where} instead", decided)
-    chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
+    chosen = chosen_hop(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     for step in routed:
         if (cause := unused_routes(question, leg, step)) and port.kind in PHYSICAL:
             return cause
@@ -198,10 +211,9 @@ def _is_refused_outside(question: Question, leg: Leg) -> bool:
 
 
 def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
-    """The cause if a VM on a physical network sends to a router whose logical port is broken, and which is no physical one."""
+    """The cause if a VM sends to a router whose logical port is broken, so that a machine outside or another VM is assumed instead."""
     network = question.network
-    is_physical = leg.next_hop in map(str, external_gateways(network, port.datapath))
-    if port.kind not in PHYSICAL or is_physical:
+    if leg.next_hop in (*map(str, external_gateways(network, port.datapath)), *guest_addresses(network, port)):
         return None
     return missing_router(question, network.datapath(port.datapath), leg.next_hop, is_next_hop=True)
 
@@ -233,7 +245,7 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
     return None
 
 
-def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence | None:
+def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence | None:
     """The cause that names the route or policy that chose the next hop. Its sentence is only a noun phrase, which the
     caller must complete.
     """

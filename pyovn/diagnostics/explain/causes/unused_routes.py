@@ -53,7 +53,7 @@ def _leads_to(port: LogicalPort, address: str) -> bool:
 def _without_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
     ports, name, hop = _ports(question, router), route.output_port, route.nexthop
     if parse_address(hop) is None or "/" in hop:
-        return None
+        return None if hop in ("", "discard") else Evidence("that is not an IP address", route_row(router, route))
     if name and name not in [port.name for port in ports]:
         row = question.northbound.named(nb.LogicalRouterPort, name)
         cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
