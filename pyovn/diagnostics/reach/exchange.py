@@ -13,7 +13,7 @@ from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PRIVATE, UNKNOWN_
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK
 from pyovn.diagnostics.outside.machines import addresses_elsewhere
-from pyovn.diagnostics.outside.routers import connected_routers, physical_routers, routes_onto, stated_gateways
+from pyovn.diagnostics.outside.routers import connected_routers, physical_routers, routes_onto
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
@@ -295,12 +295,6 @@ def _by_subnets(
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
         # path shows which NAT rule is missing.
         far = subtract(far, in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0])
-    for gateway in stated_gateways(context.network, packets.datapath.uuid) if alone and not forwards else ():
-        own, others = in_networks(packets.source, [gateway], alone)
-        on_link, leaving = in_networks(packets.destination, [gateway], own)
-        alone = others + on_link
-        if leaving:
-            yield from _to_hop(context, packets.copy(leaving), gateway.ip, arrived)
     beside, alone = routing.beside(context, packets.copy(alone)) if alone else ([], [])
     if near or beside:
         yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)

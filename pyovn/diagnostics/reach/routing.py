@@ -11,7 +11,7 @@ from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, address_of
 from pyovn.diagnostics.network.links import has_disabled_gateway, own_addresses
 from pyovn.diagnostics.network.outside_model import Router
 from pyovn.diagnostics.network.prefixes import subnets
-from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
+from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import masquerade_addresses
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
@@ -21,6 +21,7 @@ from pyovn.diagnostics.outside.routers import (
     external_gateways,
     follow_routes,
     routers_near,
+    stated_gateways,
     stated_machines,
     tenant_subnets,
     translates,
@@ -35,7 +36,7 @@ from pyovn.diagnostics.reach.walk import WalkContext
 
 
 def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
-    """The packets for which their VM has a route from the user or from DHCP, by the route's next hop."""
+    """The packets for which their VM has a route from the user, from DHCP or to a stated router, by the route's next hop."""
     inport, switch, left = packets.fields[INPORT], packets.datapath.uuid, packets.boxes
     tables = stated_routes(network, switch)
     if not packets.ipv6:
@@ -50,6 +51,12 @@ def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]
             routed, boxes = in_networks(packets.destination, [prefix], boxes)
             found.setdefault(hop, []).extend(routed)
             left = left if sources else subtract(left, routed)
+    for gateway in stated_gateways(network, switch) if network.kind_at(inport) not in OUTWARD else ():
+        # A VM without such a route uses the stated router of its subnet, unless a logical router is there too.
+        unrouted = subtract(left, (box for boxes in found.values() for box in boxes))
+        alone = in_networks(packets.source, [own for _, own in network.routers(switch)], unrouted)[1]
+        own = in_networks(packets.source, [gateway], alone)[0]
+        found.setdefault(gateway.ip, []).extend(in_networks(packets.destination, [gateway], own)[1])
     return found
 
 
