@@ -67,6 +67,13 @@ def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequ
     return unclaimed(subject, wanted, hosts, column=column, fix=fix, was_up=any(gateway.was_up for gateway in gateways))
 
 
+def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
+    """The fault if a host has claimed the chassisredirect port of a router port, but not that of its peer on the switch."""
+    sentence = f"{host.title} is the gateway of {router_port}, but has not claimed {unbound}, so its switch cannot send to the router"
+    fix = Fix(("pyovn", "doctor"), host.title)
+    return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
+
+
 def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:
     """The fault if exactly one host has the `wanted` name, but with or without a domain. `requests` counts the ports that request each
     name.

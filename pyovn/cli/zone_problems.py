@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, examined, report
 from pyovn.cli.why.invocation import QuestionRun
-from pyovn.diagnostics.zones.agreement import disagreements
+from pyovn.diagnostics.zones.agreement import disagreements, missing_zones
 from pyovn.diagnostics.zones.rows import ZoneRows
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.foreign import Origin
@@ -28,7 +28,11 @@ def problems_of_zones(call: QuestionRun) -> int:
     for each in disagreements(compared):
         problem = Problem(each.table, each.row, each.fact)
         found.append(Finding(problem.text, problem).in_zone(each.zone))
+    missing = missing_zones(compared)
+    if missing:
+        others = f"; {len(missing) - 1:,} more ports lead to missing zones, and --json lists them" if len(missing) > 2 else ""
+        notes += [f"not examined: {gap}{others}" for gap in (missing[:1] if others else missing)]
     for note in dict.fromkeys(notes):
         call.note(note)
-    call.out.write(report(found, has_hosts=all(zone.has_hosts for zone in compared), is_json=is_json))
+    call.out.write(report(found, has_hosts=all(zone.has_hosts for zone in compared), is_json=is_json, incomplete=missing))
     return int("fail-on-error" in call.options and any(each.severity == ERROR for each in found))

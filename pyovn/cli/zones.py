@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pyovn.cli.copies import scratch, unchecked
+from pyovn.cli.zone_causes import with_disagreements
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.endpoints.groups import single_end
 from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET
+from pyovn.diagnostics.explain.result import Verdict
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.picture.network import picture
 from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.zones.agreement import Disagreement, disagreements
 from pyovn.diagnostics.zones.catalog import Catalog, Source, Zone
 from pyovn.diagnostics.zones.drawing import Drawing, without_marks
 from pyovn.diagnostics.zones.join import Joined, unmarked
@@ -59,7 +63,7 @@ class ZoneNetwork(ReadNetwork):
         return next(filter(None, map(self.joined.zone_of, uuids)), self.zones[0])
 
     def localized(self, answer: Answer) -> Answer:
-        """An answer that names the zones of its path and its row, and whose fix has the names of that zone."""
+        """An answer that names the zones of its path and its row, with the zones' disagreements. Its fix has the names of its zone."""
         if self.joined is None:
             return answer
         zone_of = self.joined.zone_of
@@ -68,10 +72,18 @@ class ZoneNetwork(ReadNetwork):
             return tuple(replace(hop, zone=own.name) if (own := zone_of(hop.uuid)) else hop for hop in hops)
 
         answer = replace(answer, way=placed(answer.way), back=placed(answer.back))
-        if not (answer.row or answer.remedy):
+        if answer.row or answer.remedy:
+            zone = self.zone_of(answer)
+            answer = replace(answer, zone=zone.name, remedy=tuple(self.joined.in_zone(zone, each) for each in answer.remedy))
+        if answer.verdict is not Verdict.NO:
             return answer
-        zone = self.zone_of(answer)
-        return replace(answer, zone=zone.name, remedy=tuple(self.joined.in_zone(zone, each) for each in answer.remedy))
+        row = answer.row
+        route = self.northbound.row(nb.LogicalRouterStaticRoute, row.uuid) if row and row.uuid and row.column == "nexthop" else None
+        return with_disagreements(answer, self._disagreements, route.nexthop if route else "")
+
+    @cached_property
+    def _disagreements(self) -> list[Disagreement]:
+        return list(disagreements(self.zones))
 
     def drawn(self) -> tuple[Picture, dict[str, str]]:
         """The picture of all zones, and the box of each switch that shares one with its copies."""

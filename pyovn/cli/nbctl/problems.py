@@ -52,14 +52,14 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     return report(found, has_hosts=bool(hosts), is_json=json)
 
 
-def report(found: list[Finding], *, has_hosts: bool, is_json: bool) -> str:
+def report(found: list[Finding], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
     """The output of the command."""
     from json import dumps
 
     found = sorted(found, key=lambda each: each.severity != ERROR)
     if not is_json:
         return _summary(found)
-    return dumps(Summary(found, has_hosts=has_hosts), default=vars, indent=2) + "\n"
+    return dumps(Summary(found, has_hosts=has_hosts, incomplete=incomplete), default=vars, indent=2) + "\n"
 
 
 class Summary:
@@ -73,12 +73,18 @@ class Summary:
     """Whether the southbound database was read, without which the problems of hosts are missing."""
     problems: list[Finding]
     """An entry for each row that has a problem, errors first."""
+    incomplete: tuple[str, ...] = ()
+    """For a directory, an archive or several zones, a sentence for each remote port whose zone was not given. Only present if there
+    are any.
+    """
 
-    def __init__(self, found: list[Finding], *, has_hosts: bool) -> None:
+    def __init__(self, found: list[Finding], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
         self.errors = sum(each.severity == ERROR for each in found)
         self.warnings = len(found) - self.errors
         self.hosts_examined = has_hosts
         self.problems = found
+        if incomplete:
+            self.incomplete = tuple(incomplete)
 
 
 class Finding:

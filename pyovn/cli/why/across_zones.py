@@ -15,6 +15,8 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.words import is_complete
 
+SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
+
 
 def reply_across_zones(call: QuestionRun, words: Sequence[str]) -> tuple[int, str]:
     """The exit status and the output."""
@@ -28,7 +30,7 @@ def reply_across_zones(call: QuestionRun, words: Sequence[str]) -> tuple[int, st
     found = answer_across(network, words, call.options)
     if found is None:
         return about_groups(network, words, call.options, network.localized)
-    return reply_for(network, found, call.options)[:2]
+    return reply_for(network, found, call.options, last_resort=SEARCH_PROBLEMS)[:2]
 
 
 def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collection[str]) -> Answer | None:

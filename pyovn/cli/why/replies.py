@@ -107,11 +107,16 @@ def _tested(
 
 
 def reply_for(
-    network: ReadNetwork, found: Answer, options: Collection[str], amend: Callable[[Answer], Answer] = lambda decision: decision
+    network: ReadNetwork,
+    found: Answer,
+    options: Collection[str],
+    amend: Callable[[Answer], Answer] = lambda decision: decision,
+    *,
+    last_resort: str = SEARCH_HISTORY,
 ) -> Reply:
     found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
     if found.verdict is Verdict.NO and not (found.remedy or found.advice):
-        found = replace(found, advice=(SEARCH_HISTORY,))
+        found = replace(found, advice=(last_resort,))
     return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.explain.result import Answer, Hop, Verdict
+from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer, Hop, Verdict
 from pyovn.diagnostics.network.words import Command
 
 if TYPE_CHECKING:
@@ -129,7 +129,8 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
     """The table of senders and the targets that they reach."""
     traffic = "traffic" if answer.traffic == "all" else answer.traffic
     verdict = "yes:" if answer.reached else "no: no" if answer.certain else "unknown: whether"
-    yield f"{verdict} {traffic} passes from {answer.source} to {answer.destination}"
+    condition = OTHER_ZONE if answer.reached and answer.incomplete and not answer.unknown else ""
+    yield f"{verdict} {traffic} passes from {answer.source} to {answer.destination}{condition}"
     yield ""
     kinds = {"passes": answer.passes, "IPv4 only": answer.only_ipv4, "IPv6 only": answer.only_ipv6, "sometimes": answer.sometimes}
     kinds |= {"no replies": answer.one_way, "unknown": answer.unknown, "blocked": answer.nothing}
@@ -137,11 +138,21 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
     if answer.on_no_host:
         yield from ("", f"not bound to a host: {some_of(answer.on_no_host)}; --no-hosts shows what would pass")
     yield from (line for note in answer.notes for line in ("", f"the table may not hold yet: {note}"))
+    yield from _zone_lines("the paths are incomplete", answer.incomplete, everything=everything)
+    yield from _zone_lines("the VMs of other zones are left out", answer.missing_zones, everything=everything)
     if answer.example is not None:
         yield ""
         yield from example_lines(answer.example)
     if answer.reached:
         yield from ("", *_scope(answer.unchecked))
+
+
+def _zone_lines(title: str, gaps: Sequence[str], *, everything: bool) -> Iterator[str]:
+    shown = gaps if everything else gaps[:MAX_NAMES]
+    if shown:
+        yield from ("", *limit_lines(title, shown))
+    if rest := len(gaps) - len(shown):
+        yield f"  … and {rest:,} more; --all shows them"
 
 
 def limit_lines(title: str, limits: Collection[str]) -> list[str]:

@@ -10,7 +10,7 @@ from operator import or_
 from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.endpoints.groups import find_groups, grouped, machines_on
+from pyovn.diagnostics.endpoints.groups import find_groups, grouped, is_name, machines_on, single_end
 from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
@@ -23,6 +23,7 @@ from pyovn.diagnostics.explain.verdict import NO, YES, of_any, undecided_by
 from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import called, in_order
+from pyovn.diagnostics.outside.zones import all_remote_ports, gaps
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, intersect, is_to_itself, members, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import ALL, as_traffic, describe
 from pyovn.diagnostics.reach.values import HOST, cases, having
@@ -95,6 +96,10 @@ class TrafficTable(Value, frozen=True):
     """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
     unchecked: str = ""
     """A line about the hosts for which nothing shows that they are alive."""
+    incomplete: tuple[str, ...] = ()
+    """A sentence for each availability zone that some path passes, and whose databases were not given."""
+    missing_zones: tuple[str, ...] = ()
+    """A sentence for each availability zone whose databases were not given, so that its VMs are in neither group."""
 
     @property
     def reached(self) -> bool:
@@ -132,7 +137,17 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
         example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__),
         *single_families(network, parts), tuple(each.sentence for each in late),
         unchecked_hosts(network, hosts_of_parts(parts)) if terms.on_hosts and verdict.reached else "",
+        tuple(sorted({gap for part in parts for gap in part.gaps()})), _missing_zones(network, source, destination),
     )  # fmt: skip
+
+
+def _missing_zones(network: ReadNetwork, *groups: str) -> tuple[str, ...]:
+    """The zones that were not given, unless the groups only list single endpoints."""
+    if not all_remote_ports(network):
+        return ()
+    entries = (entry for group in groups for entry in ([group] if is_name(network, group) else group.split(",")))
+    is_open = any(entry and not entry.startswith("-") and single_end(network, entry) is None for entry in entries)
+    return gaps(network, all_remote_ports(network)) if is_open else ()
 
 
 def _on_doubtful_hosts(network: ReadNetwork, part: Reachability) -> Undecided:

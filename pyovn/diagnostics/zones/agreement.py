@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
+from pyovn.diagnostics.network.words import missing_zone
 from pyovn.diagnostics.zones.rows import ZoneRows
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchConfig
@@ -41,6 +42,9 @@ class Disagreement(NamedTuple):
     table: str
     row: str
     fact: str
+    column: str = ""
+    home: Home | None = None
+    """The real port, if the zone has no remote port for it, or one with other addresses."""
 
 
 class Homes:
@@ -93,23 +97,37 @@ def disagreements(zones: Sequence[ZoneRows]) -> Iterator[Disagreement]:
     for zone in zones:
         for remote in zone.ports.values():
             if remote.type == "remote" and remote.datapath in zone.switches:
-                facts = _of_remote_port(zone, remote, homes.of(zone, remote), hosts)
-                yield from (Disagreement(zone.name, "Logical_Switch_Port", remote.logical_port, fact) for fact in facts)
+                yield from _of_remote_port(zone, remote, homes.of(zone, remote), hosts)
     yield from _missing_ports(zones, homes)
     yield from _stale_sets(zones)
 
 
-def _of_remote_port(zone: ZoneRows, remote: sb.PortBinding, home: Home | None, hosts: dict[str, ZoneRows]) -> Iterator[str]:
+def _of_remote_port(zone: ZoneRows, remote: sb.PortBinding, home: Home | None, hosts: dict[str, ZoneRows]) -> Iterator[Disagreement]:
+    row = zone.name, "Logical_Switch_Port", remote.logical_port
     if home is None:
         chassis = zone.chassis_of(remote)
         if chassis and chassis.name in hosts:
-            yield f"the zone {hosts[chassis.name].name} of its host has no such port"
+            yield Disagreement(*row, f"the zone {hosts[chassis.name].name} of its host has no such port")
         return
     if zone.has_hosts and home.zone.has_hosts and (fault := tunnel_fault(zone, remote, home)):
-        yield fault
+        yield Disagreement(*row, fault)
     ours, theirs = ({*macs_in(texts), *map(str, addresses_in(texts))} for texts in (remote.mac, home.entries))
     if ours != theirs and "dynamic" not in "".join(home.entries):
-        yield f"it has the addresses {', '.join(remote.mac) or 'none'}, but {', '.join(home.entries) or 'none'} in zone {home.zone.name}"
+        fact = f"it has the addresses {', '.join(remote.mac) or 'none'}, but {', '.join(home.entries) or 'none'} in zone {home.zone.name}"
+        yield Disagreement(*row, fact, "addresses", home)
+
+
+def missing_zones(zones: Sequence[ZoneRows]) -> list[str]:
+    """A sentence for each remote port whose zone is not among these."""
+    own = {port.logical_port for zone in zones for port in zone.ports.values() if port.type != "remote"}
+    hosts = {row.name for zone in zones for row in zone.table(sb.Chassis).values() if not ChassisConfig.is_remote(row.other_config)}
+    gaps: dict[str, str] = {}
+    for zone in zones:
+        for name, port in sorted(zone.ports.items()):
+            host = chassis.name if (chassis := zone.chassis_of(port)) else name
+            if name not in own and host not in hosts:
+                gaps.setdefault(name, missing_zone(port, chassis))
+    return sorted(gaps.values())
 
 
 def shared_switches(zone: ZoneRows) -> set[str]:
@@ -130,7 +148,8 @@ def _missing_ports(zones: Sequence[ZoneRows], homes: Homes) -> Iterator[Disagree
             for name, (home, *_) in homes.by_switch.get(switch, {}).items():
                 is_due = name in announced or home.port.external_ids.get("pod") == "true" or _is_transit_port(home)
                 if is_due and name not in zone.ports and switch in shared[home.zone]:
-                    yield Disagreement(zone.name, "Logical_Switch", switch, f"it has no remote port for {name} of zone {home.zone.name}")
+                    fact = f"it has no remote port for {name} of zone {home.zone.name}"
+                    yield Disagreement(zone.name, "Logical_Switch", switch, fact, "ports", home)
 
 
 def _is_transit_port(home: Home) -> bool:

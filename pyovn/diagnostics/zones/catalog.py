@@ -54,6 +54,8 @@ class Zone(NamedTuple):
     name: str
     northbound: Source
     outline: Outline
+    older: tuple[str, ...] = ()
+    """The names of the earlier copies of its northbound database."""
 
 
 class Catalog:
@@ -63,15 +65,19 @@ class Catalog:
         """Raises `Unclear` if no northbound database can be read."""
         self._note = note
         self._southbounds = [each for each in sources if each.database == sb.SCHEMA]
-        copies: dict[str, list[Zone]] = {}
-        for zone in self._outlined([each for each in sources if each.database == nb.SCHEMA], progress):
-            copies.setdefault(zone.outline.name or zone.outline.root or zone.name, []).append(zone)
+        copies = _copies(self._outlined([each for each in sources if each.database == nb.SCHEMA], progress))
         if not copies:
             others = f", only the southbound {some_of([each.name for each in self._southbounds])}" if self._southbounds else ""
             raise Unclear(f"there is no usable northbound database{others}; `ovsdb-client backup` on its server makes a copy")
-        self.zones = sorted((max(some, key=lambda zone: zone.outline.time_ms) for some in copies.values()), key=lambda zone: zone.name)
-        if repeated := [some for some in copies.values() if len({(each.outline.root, each.outline.time_ms) for each in some}) > 1]:
-            used = [max(some, key=lambda zone: zone.outline.time_ms).northbound.name for some in repeated]
+        self.zones: list[Zone] = []
+        names = Counter(some[0].name for some in copies)
+        for some in copies:
+            latest = max(some, key=lambda zone: zone.outline.time_ms)
+            state = latest.outline.root, latest.outline.time_ms
+            older = tuple(each.northbound.name for each in some if (each.outline.root, each.outline.time_ms) != state)
+            self.zones.append(latest._replace(name=latest.name if names[latest.name] == 1 else latest.northbound.name, older=older))
+        self.zones.sort(key=lambda zone: zone.name)
+        if used := [zone.northbound.name for zone in self.zones if zone.older]:
             note(f"of several copies of a zone, the latest is used: {some_of(used, 2)}; --nb=PATH#TEXT reads only the files with TEXT")
         self._uses = Counter(uuid for zone in self.zones for uuid in zone.outline.datapaths)
 
@@ -101,10 +107,15 @@ class Catalog:
         return [zone for zone in self.zones if not names.isdisjoint(zone.outline.ports)]
 
     def southbound_rows(self, zone: Zone) -> list[Change] | None:
-        """The rows of a zone's southbound database; None if it has no usable one. Files with similar names are tried first."""
+        """The rows of a zone's southbound database; None if it has no usable one. Files with similar names are tried first.
+
+        All copies of a zone have the same datapaths, so only its name shows that a file was collected with an earlier copy.
+        """
         sample = sorted(zone.outline.datapaths, key=lambda uuid: (self._uses[uuid], uuid))[:SAMPLE]
         sample = [uuid for uuid in sample if self._uses[uuid] == self._uses[sample[0]]]
-        for source in sorted(self._southbounds, key=lambda each: -_common_length(each.name, zone.northbound.name)):
+        for source in sorted(self._southbounds, key=lambda each: _likeness(each.name, zone.northbound.name), reverse=True):
+            if any(_likeness(source.name, name) > _likeness(source.name, zone.northbound.name) for name in zone.older):
+                continue
             try:
                 if source.refers_to(sample):
                     return source.rows()
@@ -114,6 +125,28 @@ class Catalog:
         if self._southbounds and sample:
             self._note(f"no southbound database belongs to {zone.northbound.name}, so it is compiled here, and hosts are not examined")
         return None
+
+
+def _copies(zones: Iterable[Zone]) -> list[list[Zone]]:
+    """The copies of each zone. They have one name, but different UUIDs if the zone's database was created again."""
+    by_name: dict[str, list[list[Zone]]] = {}
+    for zone in zones:
+        groups = by_name.setdefault(zone.outline.name or zone.outline.root or zone.name, [])
+        if own := next((some for some in groups if not _are_neighbors(some[0].outline, zone.outline)), None):
+            own.append(zone)
+        else:
+            groups.append([zone])
+    return [some for groups in by_name.values() for some in groups]
+
+
+def _are_neighbors(one: Outline, other: Outline) -> bool:
+    """Whether two databases have different origins, and a port of one is remote in the other."""
+    return one.root != other.root and not (one.ports.isdisjoint(other.remote_ports) and other.ports.isdisjoint(one.remote_ports))
+
+
+def _likeness(one: str, other: str) -> tuple[int, int]:
+    """The lengths of the common beginning and the common end of two names."""
+    return _common_length(one, other), _common_length(one[::-1], other[::-1])
 
 
 def _common_length(one: str, other: str) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
+from sys import intern
 from typing import Any, NamedTuple, TypeAlias
 
 import msgspec
@@ -43,6 +44,8 @@ class Outline(NamedTuple):
     """Its VIPs and `words`, without the addresses of its routers. It may answer for them on a physical network."""
     ports: frozenset[str]
     """The names of its own switch ports."""
+    remote_ports: tuple[str, ...]
+    """The names of its switch ports that belong to other zones."""
     time_ms: int
     """The time of its latest change; 0 if that is not known."""
 
@@ -92,6 +95,7 @@ def _texts(value: Any) -> Iterable[str]:
 def _outline(tables: Tables, time_ms: int) -> Outline:
     root, settings = next(iter(tables["NB_Global"].items()), ("", {}))
     own = [row for row in tables["Logical_Switch_Port"].values() if row.get("type") != "remote"]
+    remote = tuple(intern(row.get("name", "")) for row in tables["Logical_Switch_Port"].values() if row.get("type") == "remote")
     words = {word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)}
     vips = {vip for row in tables["Load_Balancer"].values() for vip in row.get("vips", ())}
     of_routers = {word for row in tables["Logical_Router_Port"].values() for word in _words(row)}
@@ -99,7 +103,7 @@ def _outline(tables: Tables, time_ms: int) -> Outline:
         str(settings.get("name") or settings.get("options", {}).get("name", "")), root,
         frozenset((*tables["Logical_Switch"], *tables["Logical_Router"])), frozenset(words - {""}),
         frozenset({*words, *map(_address_of, vips)} - of_routers),
-        frozenset(row.get("name", "") for row in own), time_ms,
+        frozenset(row.get("name", "") for row in own), remote, time_ms,
     )  # fmt: skip
 
 

@@ -15,8 +15,8 @@ from typing import Any
 from pyovn.catalogue.acls import only_local_senders, receiver_groups, sender_groups
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.hosts import Host, hosts_of, unmapped
-from pyovn.catalogue.placement import GATEWAYS, changed_hostname
-from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere
+from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed
+from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere, without_remote_host
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
@@ -166,7 +166,11 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
         yield problem_of(db, fault)
         return
     for name in SwitchPortOptions.requested_chassis(row.options).split(","):
-        if wrong := _chassis(db, name, by_host=True):
+        wrong = _chassis(db, name, by_host=True)
+        if wrong and row.type == "remote":
+            # A chassis with a similar name is another node.
+            yield problem_of(db, without_remote_host(Port(row.name, {SwitchPortOptions.requested_chassis: name}, title="the port")))
+        elif wrong:
             yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]).line())
 
 
@@ -247,6 +251,16 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
             fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name).line() else None
             if kind != "port" or not awaits_renamed_host(db, name):
                 yield Problem("Chassis", row.name, report.text, fault.remedy[0] if fault else report.remedy, row.chassis or "")
+
+
+def gateway_peer(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports the unbound chassisredirect port of a switch whose router port has a gateway."""
+    row = db.get(sb.PortBinding, ref)
+    side = _binding(db, PortOptions.distributed_port(row.options)) if row else None
+    peer = _binding(db, PortOptions.peer(side.options)) if side else None
+    bound = _binding(db, PortOptions.chassis_redirect_port(peer.options)) if peer else None
+    if row and peer and bound and (host := all_hosts(db).get(bound.chassis or "")):
+        yield problem_of(db, half_claimed(peer.logical_port, row.logical_port, host))
 
 
 def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
@@ -349,6 +363,7 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (_REQUESTS, lambda db, name: iter(renamed(db, name))),
     (sb.DatapathBinding, missing_tunnels),
     (some(sb.PortBinding, lambda row: row.type in GATEWAYS and bool(row.chassis)), gateway_mapping),
+    (some(sb.PortBinding, lambda row: row.type == "chassisredirect" and not row.chassis), gateway_peer),
     (some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway")), physical),
     (some(ACL, lambda row: bool(sender_groups(row))), senders_elsewhere),
     (sb.Chassis, endpoints),

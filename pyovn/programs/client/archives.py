@@ -20,7 +20,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import IO, Any, NamedTuple, cast
 
-from pyovn.core.listing import some_of
+from pyovn.core.listing import counted, some_of
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
 from pyovn.programs.client.zstd import MAGICS as _ZSTD
 from pyovn.programs.client.zstd import Stream, can_read_zstd, open_zstd
@@ -128,7 +128,7 @@ class Search:
         (self._path, self._wanted), self._progress, self._limits = _split(name), progress, limits
         self.found: list[DatabaseFile] = []
         self.notes: list[str] = []
-        self._members = self._unpacked = self._kept = self._listings = 0
+        self._members = self._unpacked = self._kept = self._listings = self._links = 0
         self._spool: IO[bytes] | None = None
         try:
             if os.path.isdir(self._path):
@@ -139,7 +139,8 @@ class Search:
             progress("")
         if not self.found:
             listings = [f"{self._listings} files have the output of ovn-nbctl or ovn-sbctl, which cannot be read"] if self._listings else []
-            reasons = "; ".join([*self.notes[:3], *listings] or [f"it has {self._members:,} other files"])
+            links = [f"it has {counted(self._links, 'symbolic link')}, and links are not followed"] if self._links else []
+            reasons = "; ".join([*self.notes[:3], *listings, *links] or [f"it has {self._members:,} other files"])
             raise ArchiveError(f"{name} has no usable database of OVN: {reasons}; {COLLECT}")
         self.notes = [f"{some_of(self.notes, 3)}; {COLLECT}"] if self.notes else []
 
@@ -176,6 +177,7 @@ class Search:
                 continue
             for entry in entries:
                 self._count_member()
+                self._links += entry.is_symlink()
                 if entry.is_dir(follow_symlinks=False):
                     left.append(entry.path)
                 elif entry.is_file(follow_symlinks=False):
@@ -237,6 +239,7 @@ class Search:
             while member := archive.next():
                 archive.members.clear()  # type: ignore[attr-defined]
                 self._count_member()
+                self._links += member.issym()
                 self._require_room(member.size)
                 end = member.offset_data + member.size
                 if member.isreg() and not member.issparse() and (file := archive.extractfile(member)):
@@ -257,7 +260,9 @@ class Search:
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             # The module decompresses the other methods without a limit.
             self.notes.append(f"{name} has an unusual compression, and must be unpacked first")
-        elif not member.is_dir() and not stat.S_ISLNK(member.external_attr >> 16):
+        elif stat.S_ISLNK(member.external_attr >> 16):
+            self._links += 1
+        elif not member.is_dir():
             with archive.open(member) as file:
                 self._examine(name, _Rest(b"", file, self._count_bytes), depth)
 

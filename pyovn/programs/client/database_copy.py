@@ -91,7 +91,8 @@ class FileSource:
     def rows(self) -> list[Change]:
         module = nb if self.database == nb.SCHEMA else sb
         with self._reading() as data:
-            return _of_this_release(module, _read(module, self.name, data)).take_changes()
+            # The flows of a cut southbound file may be of any age, and the northbound file can replace them.
+            return _of_this_release(module, _read(module, self.name, data, must_be_whole=module is sb)).take_changes()
 
     def outline(self) -> Outline:
         from pyovn.diagnostics.zones.outline import outline_of_records
@@ -107,8 +108,10 @@ class FileSource:
             return any(uuid.encode() in data for uuid in uuids)
 
 
-def _read(module: ModuleType, path: str, data: bytes | None = None) -> Database:
+def _read(module: ModuleType, path: str, data: bytes | None = None, *, must_be_whole: bool = False) -> Database:
     found, contents = read_records(module.SCHEMA, path, data)
+    if contents.warning and must_be_whole:
+        raise CopyError(f"{path} is cut off, so it is not used")
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
     return found

@@ -26,6 +26,11 @@ _PARTS = (
         "A missing session proves nothing while another client copies the whole database, as a relay, a backup server and a host with "
         "`ovn-monitor-all` do.",
     ),
+    Entry(
+        "Copies of a zone",
+        "Databases with one `NB_Global.name` are copies, unless a port of one is remote in the other. A southbound file belongs to the "
+        "copy with the most similar path; nothing else shows its age.",
+    ),
     Heading("PYOVN WHY --HISTORY"),
     Entry(
         "Long logs",

@@ -101,6 +101,33 @@ def test_path_that_leaves_several_zones_is_unknown_and_one_zone_keeps_its_status
         assert status == expected and "zone of n3" in text
 
 
+def test_table_of_one_zone_says_that_its_paths_are_incomplete(three, capsys):
+    one = f"--nb={three}/ovnkube-node-x1_nbdb --sb={three}/ovnkube-node-x1_sbdb"
+    status, text = run(capsys, f"why {one} shop_pod1 10.244.2.3 tcp/22,23")
+    assert (status, text.splitlines()[0].endswith("unless another availability zone drops it"), "zone of n2" in text) == (0, True, True)
+    found = json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22,23")[1])
+    assert (len(found["incomplete"]), found["missing_zones"]) == (1, [])
+
+
+@pytest.mark.long
+def test_zone_that_was_not_given_is_named_by_problems_and_by_tables_of_groups(three, tmp_path, capsys):
+    for me in (1, 2):
+        write(tmp_path, me, files(me, (1, 2, 3)))
+    for command, key in (("problems", "incomplete"), ("why --from any --to shop_pod2 tcp/80", "missing_zones")):
+        assert "zone of n3" in run(capsys, f"{command} --nb={tmp_path}")[1]
+        assert "zone of n3" not in run(capsys, f"{command} --nb={three}")[1]
+        text = run(capsys, f"{command} --nb={tmp_path} --json")[1]
+        (gap,) = json.JSONDecoder().raw_decode(text)[0][key]
+        assert "zone of n3" in gap
+
+
+@pytest.mark.long
+def test_zones_with_one_name_are_no_copies(tmp_path, capsys):
+    cluster(tmp_path, [("set NB_Global . name=global",)], [("set NB_Global . name=global",)])
+    status, text = run(capsys, f"why --nb={tmp_path} shop_pod1 shop_pod2")
+    assert (status, "copies" in text, "shop_pod2 on n2" in text) == (0, False, True), text
+
+
 @pytest.mark.long
 def test_northbound_files_alone_are_compiled(three, capsys):
     given = " ".join(f"--nb={three}/ovnkube-node-x{me}_nbdb" for me in (2, 1))
@@ -139,6 +166,57 @@ def test_zones_that_disagree_are_reported(tmp_path, capsys, *, northbound, south
     found, text = run(capsys, f"problems --nb={tmp_path} --fail-on-error")
     assert (found, problem in text) == (1, True), text
     assert run(capsys, f"why --nb={tmp_path} --no-preview shop_pod1 shop_pod2")[0] == status
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("question", ["shop_pod1 shop_pod2", "shop_pod2 shop_pod1"])
+@pytest.mark.parametrize(
+    ("fault", "row"),
+    [("lsp-del tstor-n1", "transit"), ("lsp-set-addresses tstor-n1 '0a:58:64:58:00:09 100.88.0.1/16'", "tstor-n1")],
+)
+def test_remote_port_that_is_missing_or_stale_is_the_cause(fault, row, question, tmp_path, capsys):
+    found = json.loads(run(capsys, f"why --nb={cluster(tmp_path, [], [(fault,)])} --json {question}")[1])
+    assert (found["row"]["name"], found["zone"], found["remedy"]) == (row, "n2", [])
+    assert "--history" not in found["advice"][0]
+
+
+@pytest.mark.long
+def test_disagreement_is_only_a_note_if_another_row_drops_the_packet(tmp_path, capsys):
+    cluster(tmp_path, [], [("lsp-del tstor-n1", "acl-add n2 to-lport 1 ip drop")])
+    found = json.loads(run(capsys, f"why --nb={tmp_path} --json --no-preview shop_pod1 shop_pod2")[1])
+    assert found["row"]["table"] == "ACL" and "no remote port for tstor-n1" in found["notes"][-1]
+
+
+@pytest.mark.long
+def test_missing_remote_chassis_is_not_replaced_by_another_node(tmp_path, capsys):
+    cluster(tmp_path, [], [("set Logical_Switch_Port tstor-n1 options:requested-chassis=n1",), ("chassis-del n1",)], [])
+    text = run(capsys, f"problems --nb={tmp_path}")[1]
+    assert "chassis-add n1" in text and "requested-chassis=" not in text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("bound", "cause"),
+    [((), "no host is the gateway of rtos-n1"), (("cr-rtos-n1",), "has not claimed cr-stor-n1"), (("cr-rtos-n1", "cr-stor-n1"), "")],
+)
+def test_answers_and_tables_agree_on_the_chassisredirect_port_of_a_switch(bound, cause, tmp_path, capsys):
+    cluster(tmp_path, [("lrp-set-gateway-chassis rtos-n1 n1",), tuple(f"lsp-bind {port} n1" for port in bound)], [])
+    for traffic in ("tcp/80", "tcp/80,443"):
+        status, text = run(capsys, f"why --nb={tmp_path} --no-preview shop_pod1 shop_pod2 {traffic}")
+        assert (status, cause in text) == (bool(cause), True), text
+    assert ("has not claimed cr-stor-n1" in run(capsys, f"problems --nb={tmp_path}")[1]) == (len(bound) == 1)
+
+
+@pytest.mark.long
+def test_missing_return_route_comes_before_the_snat_rule_to_which_the_reply_strays(tmp_path, capsys):
+    gateway = (
+        "lr-add GR -- set Logical_Router GR options:chassis=n2 -- lrp-add GR gtoj 0a:58:64:40:00:02 100.64.0.2/16",
+        "lsp-add-router-port join jtog gtoj -- lr-route-add GR 10.244.0.0/16 100.64.0.1 -- lr-nat-add GR snat 172.18.0.2 10.244.2.0/24",
+        "--policy=src-ip lr-route-add cluster 10.244.2.0/24 100.64.0.2 -- lr-route-del cluster 10.244.1.0/24",
+    )
+    cluster(tmp_path, [], [gateway, ("lsp-bind gtoj n2 -- lsp-bind jtog n2",)])
+    text = run(capsys, f"why --nb={tmp_path} --no-preview shop_pod1 shop_pod2 tcp/80")[1]
+    assert text.startswith("no: cluster has no route to 10.244.1.3") and "translates only the reply" in text
 
 
 def layer2(me, other):

@@ -131,6 +131,25 @@ def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, 
     assert (status, said in text, " on n1" in text) == (0, True, False), text
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("has_southbound", [False, True])
+@pytest.mark.parametrize("pattern", ["t{copy}/n{me}_{db}db", "n{me}/ovn{db}_db.010{copy}.backup"])
+def test_southbound_database_of_an_earlier_copy_is_not_used(pattern, has_southbound, tmp_path, capsys):
+    members = both(pattern.replace("{copy}", "1"), node(1, time_ms=1), node(2, time_ms=1))
+    members |= both(pattern.replace("{copy}", "2"), node(1), node(2, DROP)[: 1 + has_southbound])
+    (tmp_path / "a.tar").write_bytes(tar(members))
+    status, text = run(capsys, f"why --nb={tmp_path}/a.tar --no-preview shop_pod1 shop_pod2 tcp/22")
+    assert (status, "compiled here" in text) == (1, not has_southbound), text
+
+
+@pytest.mark.long
+def test_southbound_database_that_is_cut_in_a_later_record_is_not_used(tmp_path, capsys):
+    cut = node(2)[1] + encode({"Logical_Flow": {}, "_comment": "x" * 200})[:-50]
+    (tmp_path / "a.tar").write_bytes(tar(both("n{me}_{db}db", node(1), (node(2, DROP)[0], cut))))
+    status, text = run(capsys, f"why --nb={tmp_path}/a.tar --no-preview shop_pod1 shop_pod2 tcp/22")
+    assert (status, "n2_sbdb is cut off" in text) == (1, True), text
+
+
 @pytest.mark.parametrize(
     ("members", "said"),
     [
@@ -139,6 +158,7 @@ def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, 
         ({"store.tar.gz": gzip.compress(tar({"a": os.urandom(9000)}))[:5000]}, "store.tar.gz is cut off or damaged"),
         ({"a\x1b[2J_nbdb": b""}, "_nbdb is empty"),
         ({"ovnnb_db.010112001767268800.backup": b""}, ".backup is empty"),
+        ({"a_nbdb": "elsewhere"}, "it has 1 symbolic link, and links are not followed"),
         ({"notes": b"text"}, "it has 1 other files"),
     ],
 )

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.hosts import Host, missing_bridge, unmapped
-from pyovn.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
+from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
@@ -31,6 +32,8 @@ from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 
+_OUTPUT = re.compile(r'outport = "([^"]+)"; output;')
+
 
 def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The host faults on a packet's path."""
@@ -48,7 +51,9 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
     takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
-    for port in dict.fromkeys((*takers, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
+    # A switch outputs in the table that chooses the port, and the egress pipeline sees only the distributed port.
+    chosen = [network.port(found[1]) for table in leg.tables if (found := _OUTPUT.fullmatch(table.actions))]
+    for port in dict.fromkeys((*takers, *chosen, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
         if port is None or port.chassis:
             continue
         if port.kind in GATEWAYS:
@@ -91,6 +96,12 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
 
 
 def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
+    network = question.network
+    side = None if network.datapath(port.datapath).is_router else network.port(PortOptions.distributed_port(port.options))
+    if (peer := side and network.peer(side)) and (gateway := network.port(PortOptions.chassis_redirect_port(peer.options))):
+        # The chassisredirect port of a switch follows that of its router.
+        host = host_at(network, network.host_of(gateway))
+        return half_claimed(peer.name, port.name, host) if host else _no_gateway(question, gateway)
     column, record, wanted = _assignment(question, port)
     hosts = all_hosts(question.network)
     fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)

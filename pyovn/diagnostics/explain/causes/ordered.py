@@ -101,10 +101,12 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         # another address, as the VM itself would.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
         is_translated = is_mistranslated(question)
-        if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
-            yield from wrong_reply_source(question, back)
-        if not back.arrived:
-            yield blaming_nat(question, back, _dropped(question, back))
+        is_refused = is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
+        sources = list(wrong_reply_source(question, back)) if back.arrived or is_translated or is_refused else []
+        drops = [] if back.arrived else [blaming_nat(question, back, _dropped(question, back))]
+        # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
+        has_no_route = is_translated and back.tables[-1].stage == Stage.LR_IN_IP_ROUTING
+        yield from (*drops, *sources) if has_no_route else (*sources, *drops)
         yield from _outside(question, back)
     if question.later is not None and not question.later.arrived:
         yield _dropped(question, question.later)
