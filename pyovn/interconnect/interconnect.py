@@ -27,8 +27,12 @@ class Interconnect(Editor):
 
     @property
     def complaints(self) -> list[str]:
-        """Log messages about duplicate route advertisements that were suppressed."""
-        return sorted(self.db.items(SUPPRESSED))
+        """Log messages about a name that another zone has, and about duplicate route advertisements that were suppressed."""
+        row, name = self.db.get(ic_sb.AvailabilityZone, my_zone(self.db) or ""), zone_name(self.db)
+        taken = (
+            [f"NB_Global has the name of the availability zone {name}, so this one stays {row.name}"] if row and row.name != name else []
+        )
+        return [*taken, *sorted(self.db.items(SUPPRESSED))]
 
     def remember(self) -> None:
         """Remember this zone's Availability_Zone row, so that it is still recognized after the zone is renamed."""

@@ -42,9 +42,14 @@ def probe_interval(db: Engine, table: type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]
 
 @query
 def my_zone(db: Engine) -> str | None:
-    """The UUID of this zone's Availability_Zone row. None until the row exists; nothing is advertised before then."""
-    name = zone_name(db)
+    """The UUID of this zone's Availability_Zone row. None until the row exists; nothing is advertised before then.
+
+    A zone that is given the name of another one keeps its own row, because both would undo each other's advertisements without end.
+    """
+    name, registered = zone_name(db), db.get(Registered, REGISTERED)
     found = db.find(ic_sb.AvailabilityZone, "name", name) if name else ()
+    if found and registered and db.get(ic_sb.AvailabilityZone, registered.zone):
+        return registered.zone
     return found[0] if found else None
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from enum import IntEnum
 
 from pyovn.catalogue.upstream import Difference, optional_groups
-from pyovn.core.listing import counted, some_of
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.cloud import ids_of, port_groups
 from pyovn.diagnostics.clouds.known import describe
 from pyovn.diagnostics.endpoints.lookup import INTERNET
@@ -43,7 +43,6 @@ class Miss(IntEnum):
     FAMILY = 3
     L4_PORT = 4
     MEMBER = 5
-    OTHER = 6
 
 
 def near_miss(question: Question) -> Iterator[str]:
@@ -59,8 +58,11 @@ def near_miss(question: Question) -> Iterator[str]:
                 found += (each for each in _misses(question, leg, step) if each[0] is Miss.PORT_GROUP)
     elif steps and leg.tables[-1].stage in (*ACL_EVAL, *ACL_ACTION):
         found += _misses(question, leg, steps[-1])
-        found += _of_other_groups(question, leg, steps[-1]) if not found else ()
-        found += _searched_groups(question, steps[-1]) if not found else ()
+        if not any(miss <= Miss.PRIORITY for miss, _ in found):
+            # A rule for other peers or ports is a weak sign, so say where else the port's rules could be.
+            notes = [min(each)[1] for each in (found, list(_of_other_groups(question, leg, steps[-1]))) if each]
+            yield from (*notes, *_searched_groups(question, steps[-1], " ".join(notes)))
+            return
     elif leg.tables[-1].stage == Stage.LR_IN_POLICY:
         found += _of_policies(question, leg, leg.tables[-1])
     if found:
@@ -154,16 +156,14 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
                     yield Miss.MEMBER, f"{title} would allow it, but {called(port)} is not in that group"
 
 
-def _searched_groups(question: Question, step: TraceStep) -> Iterator[tuple[Miss, str]]:
-    """The port groups in which an ACL for a packet was looked for, besides that of the ACL which has dropped it."""
+def _searched_groups(question: Question, step: TraceStep, notes: str) -> Iterator[str]:
+    """The port groups in which an ACL for a packet was looked for, besides that of the dropping ACL and those that `notes` name."""
     port, deciding = question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT]), acl_behind(question, step)
     names = [group.name for group in port_groups(question.network, port) if not deciding or group.name != deciding.holder]
+    names = [name for name in names if f"of port group {name} would" not in notes]
     if port and names and not cloud_on_path(question):
-        direction = "from-lport" if step.is_ingress else "to-lport"
-        yield (
-            Miss.OTHER,
-            f"{called(port)} is also in {counted(len(names), 'port group')} without a {direction} ACL that allows it: {some_of(names)}",
-        )
+        groups = f"port group {names[0]}, which does" if len(names) == 1 else f"the port groups {some_of(names)}, each of which does"
+        yield f"{called(port)} is also in {groups} not allow it"
 
 
 def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:

@@ -60,6 +60,7 @@ class Trial:
         """
         self.preview, self._rows, self._ask, self._holders = preview, rows, ask, holders
         self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
+        self._preferred = {name: host for name, (_, host) in self._gateways().items()}
 
     def outcome(self, rows: Rows) -> Outcome:
         try:
@@ -81,7 +82,7 @@ class Trial:
         database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
         self._rows, preview.rows = rows, changes
         preview.transact([])
-        if updates := [*self._lost_bindings(), *self._logged_sessions()]:
+        if updates := [*self._lost_bindings(), *self._moved_gateways(), *self._logged_sessions()]:
             preview.stores[1].transact(updates)
             preview.transact([])
 
@@ -90,12 +91,33 @@ class Trial:
         updates = []
         for name, was in self._bound.items():
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
-                if row.chassis is None:
+                if row.chassis is None and row.type != "chassisredirect":
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": was.chassis, "up": was.up}))
         for name, holder in self._holders.items():
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
                 if row.virtual_parent is None:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"virtual_parent": holder}))
+        return updates
+
+    def _gateways(self) -> dict[str, tuple[sb.PortBinding, str | None]]:
+        """Each distributed gateway port by name, with the registered chassis that has the highest priority for it."""
+        southbound, found = self.preview.stores[1], dict[str, tuple[sb.PortBinding, str | None]]()
+        groups, members = southbound.rows(sb.HAChassisGroup), southbound.rows(sb.HAChassis)
+        for row in southbound.rows(sb.PortBinding).values():
+            if row.type == "chassisredirect":
+                group = groups.get(row.ha_chassis_group) if row.ha_chassis_group else None
+                registered = [members[uuid] for uuid in group.ha_chassis if members[uuid].chassis] if group else []
+                found[row.logical_port] = row, max(registered, key=lambda each: each.priority).chassis if registered else None
+        return found
+
+    def _moved_gateways(self) -> list[Update]:
+        """Bind each gateway port to the host that a state prefers. If that is the same as now, keep the result of any failover."""
+        updates = []
+        for name, (row, host) in self._gateways().items():
+            if host == self._preferred.get(name):
+                host = self._bound[name].chassis if name in self._bound else None
+            if host != row.chassis:
+                updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": host, "up": host is not None}))
         return updates
 
     def _logged_sessions(self) -> list[Update]:

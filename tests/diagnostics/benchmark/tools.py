@@ -46,6 +46,8 @@ def why_in_all_zones(site: Site, probe: Probe) -> dict:
         answer = AllZones(site.lab, centrals).why(words, site.outside)
     except Unclear as error:
         return {"verdict": "refused", "host": centrals[0], "sentence": str(error)}
+    if answer is None:
+        return {"verdict": "refused", "host": centrals[0], "sentence": f"there is no {words[0]}"}
     return _summary(json.loads(as_json(answer)), next((each for each in centrals if each in answer.zone), centrals[0]))
 
 
@@ -95,7 +97,7 @@ def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()
 
 
 def _points_to_host(answer: dict) -> bool:
-    return any("  # on " in fix for fix in answer.get("remedy", ()))
+    return answer.get("row", {}).get("table") == "Chassis" or any("  # on " in fix for fix in answer.get("remedy", ()))
 
 
 def has_command(answer: dict) -> bool:

@@ -1,7 +1,4 @@
-"""Explains packet loss due to a distributed floating IP behind a router port with `reside-on-redirect-chassis`.
-
-The gateway chassis routes the packets of that port's VMs, and only the VM's own host would translate them.
-"""
+"""Explains packet loss due to a floating IP whose columns contradict each other, or that is applied on the wrong host."""
 
 from __future__ import annotations
 
@@ -9,20 +6,66 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses
+from pyovn.diagnostics.explain.causes.outside import rule_row
+from pyovn.diagnostics.explain.causes.router_ports import covers, router_of
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import address_of
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
-from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.network.words import atom, nbctl
+from pyovn.diagnostics.outside.guests import may_use
 from pyovn.diagnostics.reach.mac_hosts import host_of_router_port
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.packet import slot
+from pyovn.schemas import nb
 
 _ADDRESSES = slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST
 
 
+def wrong_floating_ips(question: Question) -> Iterator[Evidence]:
+    """The faults of the NAT rules for the destination of a request, unless an ACL or port security has dropped a packet."""
+    if question.goal.port or any(leg.is_refused for leg in question.legs):
+        return
+    for rule in question.northbound.among(nb.NAT, "external_ip", question.goal.addresses):
+        yield from _at_other_port(question, rule)
+        if rule.logical_port and rule.external_mac:
+            yield from _not_distributed(question, rule)
+
+
+def _corrected(rule: nb.NAT, column: str, value: str, fact: str) -> Evidence:
+    remedy = nbctl("set", "NAT", rule.uuid, f"{column}={atom(value)}")
+    return Evidence(f"the {rule.type} rule for {rule.external_ip} {fact}", rule_row(rule, column), (remedy,))
+
+
+def _at_other_port(question: Question, rule: nb.NAT) -> Iterator[Evidence]:
+    named = question.northbound.row(nb.LogicalRouterPort, rule.gateway_port) if rule.gateway_port else None
+    router = router_of(question, named) if named and not covers(named, rule.external_ip) else None
+    for port in question.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports) if router else ():
+        if named and covers(port, rule.external_ip):
+            yield _corrected(rule, "gateway_port", port.uuid, f"applies only at {named.name}, but that address is at {port.name}")
+
+
+def _not_distributed(question: Question, rule: nb.NAT) -> Iterator[Evidence]:
+    """The faults of a rule that has the columns of a distributed floating IP."""
+    names = [port.name for port in owners(question.network, rule.logical_ip)]
+    named = question.network.port(rule.logical_port or "")
+    if rule.type != "dnat_and_snat":
+        yield _corrected(rule, "type", "dnat_and_snat", "has an external_mac, which only dnat_and_snat uses")
+    elif (
+        len(names) == 1 and rule.logical_port != names[0] and not (named and named.security and may_use(named, address_of(rule.logical_ip)))
+    ):
+        yield _corrected(rule, "logical_port", names[0], f"names the port {rule.logical_port}, but {names[0]} has {rule.logical_ip}")
+    elif named is None:
+        fact = f"the {rule.type} rule for {rule.external_ip} applies on the host of {rule.logical_port}, but there is no such port"
+        yield Evidence(fact, rule_row(rule, "logical_port"))
+
+
 def centralized_floating_ips(question: Question) -> Iterator[Evidence]:
-    """The causes for such floating IPs on a path, unless a switch has dropped the packet."""
+    """The causes for distributed floating IPs behind a router port with `reside-on-redirect-chassis`, unless a switch has dropped the
+    packet. The gateway chassis routes the packets of that port's VMs, and only the VM's own host would translate them.
+    """
     network, last = question.network, question.legs[-1] if question.legs else None
     if last is None or not last.tables or not (last.arrived or last.tables[-1].datapath.is_router):
         return

@@ -13,8 +13,9 @@ from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.explain.causes.router_ports import mac_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import macs_in
 from pyovn.diagnostics.network.balancers import balancers_of, without_port
-from pyovn.diagnostics.network.words import atom, nbctl
+from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb
@@ -57,12 +58,14 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
                 return _wrong_source(question, row, without_port(key), probed[0], leg.next_hop)
     for port, own in question.network.routers(last.datapath.uuid):
         if own.mac == last.packet[slot.ETH_DST]:
-            fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which options:svc_monitor_mac reserves for health checks"
+            fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which NB_Global reserves for health checks"
             remedy = nbctl("set", "Logical_Router_Port", port.name, f"mac={atom(mac_for(str(own)))}")
             return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
     mac = format_mac(last.packet[slot.ETH_DST])
     remedy = nbctl("remove", "NB_Global", ".", "options", "svc_monitor_mac", "svc_monitor_mac_dst")
-    return Evidence(f"its next hop has {mac}, which NB_Global reserves for health checks", Row("NB_Global", ".", "options"), (remedy,))
+    names = [called(port) for port in question.network.ports(last.datapath.uuid) if last.packet[slot.ETH_DST] in macs_in(port.addresses)]
+    fact = f"{names[0] if names else 'its next hop'} has the MAC address {mac}, which NB_Global reserves for health checks"
+    return Evidence(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
 def _mappings(question: Question, condition: list[object]) -> dict[str, Mapping[str, str]]:

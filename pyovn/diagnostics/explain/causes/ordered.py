@@ -12,7 +12,7 @@ from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router, unannounced_router
 from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.explain.causes.dropped import dropped
-from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips
+from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips, wrong_floating_ips
 from pyovn.diagnostics.explain.causes.hosts import host_faults
 from pyovn.diagnostics.explain.causes.lost_replies import blaming_nat
 from pyovn.diagnostics.explain.causes.mac_bindings import contradicted_bindings, stale_bindings
@@ -35,10 +35,13 @@ from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router, disab
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.liveness import doubtful_hosts
+from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.segments import physical_ports
-from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.northd.pipeline import Stage
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 
 def causes(question: Question) -> Iterator[Evidence]:
@@ -47,6 +50,7 @@ def causes(question: Question) -> Iterator[Evidence]:
     yield from unknown_entry(question)
     if found := list(_on_path(question)):
         yield from decided_elsewhere(question)
+        yield from (replace(each, fate=found[0].fate) for each in wrong_floating_ips(question))
         yield from centralized_floating_ips(question)
         yield from _blaming_stale_bindings(question, with_shared_ports(question, found))
 
@@ -105,11 +109,18 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         sources = list(wrong_reply_source(question, back)) if back.arrived or is_translated or is_refused else []
         drops = [] if back.arrived else [blaming_nat(question, back, _dropped(question, back))]
         # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
-        has_no_route = is_translated and back.tables[-1].stage == Stage.LR_IN_IP_ROUTING
+        has_no_route = is_translated and (back.tables[-1].stage == Stage.LR_IN_IP_ROUTING or _has_strayed(question, back))
         yield from (*drops, *sources) if has_no_route else (*sources, *drops)
         yield from _outside(question, back)
     if question.later is not None and not question.later.arrived:
         yield _dropped(question, question.later)
+
+
+def _has_strayed(question: Question, back: Leg) -> bool:
+    """Whether a reply has left for a physical network, although its request has not passed one."""
+    if back.arrived or back.departed is None or back.departed.kind not in PHYSICAL or question.there is None:
+        return False
+    return not any(question.network.localnet_at(step.packet[at]) for step in question.there.tables for at in (INPORT, OUTPORT))
 
 
 def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -134,6 +145,8 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
     if question.entry is None:
         if goal.port:
             yield from behind_disabled_router(question, goal.port)
+        for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
+            yield from port_faults(question, question.network.port(row.name)) if SwitchPortOptions.network_name in row.options else ()
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
         reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
         for switch in physical_ports(question.network):

@@ -14,11 +14,10 @@ from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of
 from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
-from pyovn.diagnostics.explain.causes.router_ports import covers, router_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.shared_address import for_host
-from pyovn.diagnostics.network.addresses import is_private, is_within, parse_address, text_of
+from pyovn.diagnostics.network.addresses import addresses_in, is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.links import distances, has_gateway
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
@@ -151,23 +150,15 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
 
 
 def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """Causes for a NAT rule that applies at another port, or on a router without a gateway chassis."""
-    if not leg.is_refused and leg.seen_destination == leg.destination:
-        yield from _at_other_port(question, leg.destination)
-    if leg.port.kind in PHYSICAL:
-        for router in external_addresses(question.network).get(leg.destination, ()):
-            fact = f"{called(question.network.datapath(router))} has a NAT rule for {leg.destination}"
-            yield from filter(None, [without_gateway(question, router, leg.port.datapath, fact)])
-
-
-def _at_other_port(question: Question, address: str) -> Iterator[Evidence]:
-    for rule in question.northbound.where(nb.NAT, "external_ip", address):
-        named = question.northbound.row(nb.LogicalRouterPort, rule.gateway_port) if rule.gateway_port else None
-        router = router_of(question, named) if named and not covers(named, address) else None
-        for port in question.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports) if router else ():
-            if named and covers(port, address):
-                fact = f"the {rule.type} rule for {address} applies only at {named.name}, but that address is at {port.name}"
-                yield Evidence(fact, rule_row(rule, "gateway_port"), (nbctl("set", "NAT", rule.uuid, f"gateway_port={port.uuid}"),))
+    """Causes for a NAT rule on a router without a gateway chassis."""
+    network, address = question.network, leg.destination
+    is_unapplied = leg.seen_destination == address and not leg.is_refused and question.goal.port is None
+    for router in external_addresses(network).get(address, ()) if is_unapplied or leg.port.kind in PHYSICAL else ():
+        near = [port for port in network.ports(router) if any(is_within(address, own.with_length) for own in addresses_in(port.addresses))]
+        sides = [side.datapath for side in map(network.peer, near) if side]
+        fact = f"{called(network.datapath(router))} has a NAT rule for {address}"
+        for switch in [leg.port.datapath] if leg.port.kind in PHYSICAL else sides:
+            yield from filter(None, [without_gateway(question, router, switch, fact)])
 
 
 def pinged_without_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:

@@ -15,7 +15,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.words import nbctl, nbctl_rule
-from pyovn.diagnostics.outside.routers import stated_gateways
+from pyovn.diagnostics.outside.routers import physical_routers, stated_gateways
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
@@ -131,6 +131,8 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
     known = {each for port in outward for each in _stated_gateways(question, port)} or known
+    usual = {str(hop) for side in map(network.peer, outward) if side for hop in physical_routers(network, side.datapath)}
+    known = known & usual if len(known & usual) == 1 else known
     if len(known) > 1:
         # Of several neighbors, the one that no other route uses is probably meant.
         known -= {route.nexthop for route in static_routes(question, router)}

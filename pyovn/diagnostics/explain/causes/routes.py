@@ -57,14 +57,18 @@ def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | N
 
 
 def _denied(question: Question, router: Datapath, destination: str) -> str:
-    """A clause about the entry of `ic-route-denylist` that keeps a router on a transit switch from learning a route; empty if none does."""
+    """A clause about the option that keeps a router on a transit switch of ovn-ic from learning a route; empty if none does."""
     network = question.network
     for row in question.northbound.where(nb.NBGlobal, columns="options"):
         entries = (GlobalOptions.ic_route_denylist(row.options) or GlobalOptions.ic_route_blacklist(row.options)).split(",")
         covering = [entry.strip() for entry in entries if is_within(destination, entry.strip())]
-        if covering and GlobalOptions.ic_route_learn(row.options):
-            if any(network.remote_ports(side.datapath) for side in network.peers(router.uuid)):
-                return f"; ovn-ic learns no route within {covering[0]}, which is in options:ic-route-denylist of NB_Global"
+        has_ic = GlobalOptions.ic_route_learn in row.options or GlobalOptions.ic_route_adv in row.options
+        if not has_ic or not any(network.remote_ports(side.datapath) for side in network.peers(router.uuid)):
+            continue
+        if not GlobalOptions.ic_route_learn(row.options):
+            return "; ovn-ic learns no routes, because NB_Global lacks options:ic-route-learn=true" * is_private(destination)
+        if covering:
+            return f"; ovn-ic learns no route within {covering[0]}, which is in options:ic-route-denylist of NB_Global"
     return ""
 
 
