@@ -37,8 +37,10 @@ def test_zone_without_a_name_withdraws_its_rows() -> None:
 
 def test_zone_cannot_be_renamed_to_another_zones_name() -> None:
     zones = Zones("az1", "az2")
+    zones.run(*chassis("gw1", "az1", "192.0.2.1"), *chassis("gw2", "az2", "192.0.2.2"))
     zones.run("az1: ovn-nbctl set NB_Global . name=az2")
-    assert names(zones) == [("az1",), ("az2",)]
+    assert names(zones) == [("az1",), ("az2",)] and zones.said("az2", ic_sb.Gateway, "name") == [("gw1",), ("gw2",)]
+    assert "so this one stays az1" in zones.zones["az1"].ic.complaints[0]
 
 
 def test_nb_ic_cfg_is_acknowledged_when_all_zones_have_applied_it() -> None:

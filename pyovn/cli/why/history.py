@@ -13,6 +13,7 @@ from pyovn.cli.why.history_undo import with_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.replies import SERVICES, answer_to
+from pyovn.cli.why.side_effects import ALSO_RESTORES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
@@ -100,7 +101,11 @@ class _Inquiry:
         states = search.timeline.end + 1
         scope = "any state of the log" if len(search.outcomes) == states else f"{len(search.outcomes)} of the log's {states:,} states"
         places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
-        more = "an older backup may reach further" if self.backup is not None else "to look further back, name a backup by --backup=FILE"
+        more = (
+            "try an older one, or --history=FILE for the log of a copied file"
+            if self.backup is not None
+            else "to look further back, name a backup by --backup=FILE"
+        )
         return self.history(search, "not found", f"the answer is no better in {' or '.join(places)}; {more}")
 
     def on_hosts(self, logical: Search, now: Outcome, server: Sessions) -> History:
@@ -113,6 +118,7 @@ class _Inquiry:
         search, trial = self.search(rows, server)
         if finding := search.find(self.backup):
             history = self.found(search, trial, finding, now)
+            history = replace(history, effect=f"{history.effect}; {ALSO_RESTORES}") if history.remedy else history
             return replace(history, notes=("earlier states were tested with the hosts as they are now", *history.notes))
         if logical.now.grade < Grade.UNCONFIRMED:
             return self.not_found(search)

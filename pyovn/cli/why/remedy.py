@@ -15,7 +15,7 @@ from pyovn.cli import nbctl
 from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.side_effects import side_effects
+from pyovn.cli.why.side_effects import ALSO_RESTORES, side_effects
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.versions import KNOWN
@@ -66,11 +66,12 @@ def tried(
     """
     # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
     # has not processed yet.
-    if (unchanged := ask(on_hosts)).reached and unchanged.always is not False:
+    if _always_passes(ask(on_hosts)):
         delay = f"the northbound database already allows it, but {NOT_COMPILED}"
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
         notes = (delay, *(note for note in original.notes if note not in obsolete))
         return replace(original, row=None, remedy=(), owner=(), notes=notes)
+    is_of_hosts = on_hosts and not (original.row and original.row.table == "ACL") and _always_passes(ask(False))
     commands, after, error, assumed = list[str](), original, "", list[str]()
     while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
@@ -84,19 +85,25 @@ def tried(
     found = replace(original, remedy=tuple(dict.fromkeys(commands)), notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))))
     if error:
         return _withheld(found, f"a copy of the database rejects the fix: {error}")
-    if not after.reached or after.always is False:
+    if not _always_passes(after):
         return _withheld(found, f"not enough; in a test copy, {after.sentence}")
     if not all(each.startswith("ovn-nbctl ") for each in commands):
         assumed.append("the cloud writes the expected rows")
     effect = _success(after, assumed)
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if on_hosts and not (hosted := ask(True)).reached:
-        effect = (
-            f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
-        )
+        is_unbound = hosted.row is not None and (hosted.row.table, hosted.row.column) == ("Logical_Switch_Port", "name")
+        reason = "only a real host can bind the port" if is_unbound else f"with the hosts as they are now, {hosted.sentence}"
+        effect = f"not verified; the logical network of a test copy allows the traffic, but {reason}"
+    if is_of_hosts:
+        effect += f"; {ALSO_RESTORES}"
     if preview.newer_release:
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
     return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
+
+
+def _always_passes(answer: Answer) -> bool:
+    return answer.reached and answer.always is not False
 
 
 def _success(after: Answer, assumed: Sequence[str]) -> str:
@@ -135,7 +142,7 @@ def _with_other_traffic(
     effect = f"{found.effect}; but the change closes traffic that works" if is_harmful else found.effect
     if changes.left_out:
         effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
-    elif not opens and not changes.behind and not is_harmful:
+    elif not opens and not changes.behind and not is_harmful and ALSO_RESTORES not in effect:
         effect += "; the test found no other traffic that it opens"
     if OTHER_ZONES in changes.not_examined:
         effect += ONLY_THIS_ZONE

@@ -12,6 +12,8 @@ from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.difference import TrafficChange
 
+ALSO_RESTORES = "it also restores all other traffic that the logical network allows and the same fault stops"
+"""Other traffic is compared without the hosts, so it shows no difference for a fault of a host or its physical network."""
 _OF_WORKING_TRAFFIC = ("lost", "only sometimes")
 _LOSSES = (*_OF_WORKING_TRAFFIC, "lost one way")
 

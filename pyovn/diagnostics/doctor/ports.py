@@ -136,16 +136,18 @@ def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
-    """Findings for devices that have no `iface-id` but have the MAC address of an unbound port. Other devices without an `iface-id` are
-    ignored: they may serve mirrors or scripts.
+    """Findings for devices that have no `iface-id` but have the MAC address or name of an unbound port. Other devices without an
+    `iface-id` are ignored: they may serve mirrors or scripts.
     """
-    interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids))
+    interfaces = [row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids)]
     macs = {mac: row.name for row in interfaces if (mac := InterfaceIds.attached_mac(row.external_ids).lower())}
-    if macs:
-        for row in node.unbound_ports:
-            for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
-                fault = unplugged(Port(row.logical_port, row.options), macs[mac])
-                yield finding_of(fault, f"the attached-mac of {macs[mac]} is that of the port", row.logical_port)
+    names = {row.name for row in interfaces if row.type in ("", "system", "internal")} - {node.integration_bridge}
+    for row in node.unbound_ports if macs or names else ():
+        signs = {row.logical_port: "the device has the name of the port"} if row.logical_port in names else {}
+        for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
+            signs[macs[mac]] = f"the attached-mac of {macs[mac]} is that of the port"
+        for device, evidence in signs.items():
+            yield finding_of(unplugged(Port(row.logical_port, row.options), device), evidence, row.logical_port)
 
 
 def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Finding:

@@ -126,6 +126,8 @@ class Search:
         timeline = self.timeline
         while True:
             good = self._bisect()
+            # An undo has to restore all that worked then.
+            self.wanted = self.outcomes[good].grade
             first = Cause(timeline.commits[good], self._difference(timeline.rows(good), timeline.rows(good + 1)))
             older, _, edits, _ = first.difference
             if good + 1 == timeline.end or self._passes(reverted(timeline.present, aligned(older, timeline.present), edits)):

@@ -213,8 +213,7 @@ def absent_from_segment(network: ReadNetwork, port: LogicalPort) -> RangeSet:
     """The addresses that no machine on the segment behind a physical port has. Only a complete segment shows any."""
     if not any(entry.complete and network.segment(port)[0] in entry.networks for entry in network.outside.segment):
         return RangeSet.of(())
-    gateways = (stated_gateways if network.outside.router else external_gateways)(network, port.datapath)
-    machines = [*gateways, *map(address_of, stated_machines(network))]
+    machines = [*stated_gateways(network, port.datapath), *map(address_of, stated_machines(network))]
     machines += (own for each in network.ports(port.datapath, "external") for own in addresses_in(each.addresses))
     return ANY_ADDRESS[True] - exactly(each.ip for each in machines) - subnets([address_of("fe80::/64")], ipv6=True)
 

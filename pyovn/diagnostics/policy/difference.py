@@ -24,7 +24,7 @@ from pyovn.diagnostics.policy.scope import ALL_PAIRS, Pairs, Scope
 from pyovn.diagnostics.policy.unusual import only_in
 from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, spread, subtract, subtract_similar, tidy
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, intersect, spread, subtract, subtract_similar, tidy
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
@@ -58,7 +58,7 @@ class TrafficChange(Value, frozen=True):
     """Traffic whose outcome has changed."""
 
     change: str
-    """`gained` or `lost`, which `one way` or `unusual` may follow; `only sometimes`; or `now always`."""
+    """`gained` or `lost`, which `one way` or `unusual` may follow; `gained sometimes`; `only sometimes`; or `now always`."""
     ipv6: bool
     """Whether the traffic is IPv6."""
     line: TrafficLine
@@ -333,12 +333,12 @@ def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
     gained = {after: subtract_similar(after.answered, before.answered) for before, after in parts}
     # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all batches.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
+    unreliable = {after: subtract_similar(subtract_similar(after.answered, after.reliable), before.at_risk) for before, after in parts}
     return {
         "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
         "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
-        "only sometimes": {
-            after: subtract_similar(subtract_similar(after.answered, after.reliable), before.at_risk) for before, after in parts
-        },
+        "gained sometimes": {after: subtract(unreliable[after], before.answered) for before, after in parts},
+        "only sometimes": {after: intersect(unreliable[after], before.answered) for before, after in parts},
         "now always": {
             after: subtract_similar(subtract_similar(after.reliable, before.reliable), gained[after]) for before, after in parts
         },

@@ -40,7 +40,7 @@ _PARTS = (
     Entry(
         "Hosts",
         "The log has no history of the hosts. Earlier states are tested without hosts, and then with the present ones. If a change has "
-        "unbound a port, the answer is only a list of recent transactions near the path.",
+        "unbound a VM's port, the answer is only a list of recent transactions near the path.",
     ),
     Heading("PYOVN DOCTOR"),
     Entry("Settings", "It reads them from `external_ids`, and ignores `system-id-override` files and settings for one chassis name."),

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.diagnostics.test_catalogue import SET, lab_with, pings, problems
+from tests.diagnostics.test_catalogue import SET, faults, lab_with, pings, problems
 from tests.diagnostics.test_harmless_fixes import why
 from tests.diagnostics.why.small_network import type_in
 
@@ -68,11 +68,52 @@ def test_cause_is_named_and_its_fix_restores_the_traffic(mistake, address, words
 def test_complete_segment_has_no_machine_for_a_deleted_floating_ip():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
     machine = '[[machine]]\naddress = "172.16.0.3"\nnetwork = "physnet1"\n'
-    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{machine}')
+    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{machine}{ROUTER}')
     for address, status in {"172.16.0.2": 1, "172.16.0.3": 0, "172.16.0.254": 0, "1.1.1.1": 0}.items():
         for senders in ("vm1", "web"):
             assert lab.sh("node1", f"pyovn why --outside=/root/outside.toml {senders} {address} icmp").status == status, (senders, address)
     assert "--history" in why(lab, "--outside=/root/outside.toml vm1 172.16.0.2")["advice"][0]
+
+
+def test_fix_for_a_physical_network_does_not_claim_to_open_nothing_else():
+    lab = lab_with("lsp-set-options outside-physical network_name=phsynet1")
+    for options in ("", "--history"):
+        output = lab.sh("node1", f"pyovn why {options} vm1 internet").out
+        assert "it also restores all other traffic" in output and "no other traffic" not in output, output
+
+
+def test_history_finds_the_change_that_took_a_gateway_away():
+    lab = lab_with("lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside gone")
+    history = why(lab, "--history vm1 internet")["history"]
+    assert "r1-outside gone" in history["causes"][0]["comment"], history
+
+
+def test_history_undoes_both_halves_of_a_replaced_route():
+    lab = lab_with("lr-route-del r1\nlr-route-add r1 0.0.0.0/0 172.16.0.253")
+    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}')
+    history = json.loads(lab.sh("node1", "pyovn why --json --history --outside=/root/outside.toml vm1 internet").out)["history"]
+    assert len(history["causes"]) == 2 and not history["closes"], history
+    type_in(lab, f"node1# {history['remedy'][0]}")
+    assert pings(lab, "1.1.1.1")
+
+
+def test_traffic_that_begins_to_pass_sometimes_is_not_reported_as_closed():
+    lab = lab_with("lb-add shop 10.96.0.1:80 10.0.1.3:80,10.0.2.2:80 -- acl-add db to-lport 5 tcp drop")
+    output = lab.must("node1", "ovn-nbctl --preview ls-lb-add web shop")
+    assert "gained sometimes" in output and "only sometimes" not in output, output
+
+
+def test_floating_ip_with_the_port_of_another_vm_is_corrected():
+    lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2 vm2 02:00:00:00:0f:02")
+    answer, ping = why(lab, "172.16.0.254 172.16.0.2"), "curl -m 2 http://172.16.0.2/"
+    assert answer["row"]["column"] == "logical_port" and lab.sh("outside", ping).status, answer
+    type_in(lab, f"node1# {answer['remedy'][0]}")
+    assert lab.sh("outside", ping).status == 0
+
+
+def test_doctor_finds_a_device_that_is_named_after_an_unbound_port():
+    lab = lab_with("node1# ovs-vsctl clear Interface vm1 external_ids")
+    assert [fault["fix"] for fault in faults(lab, "node1")] == ["ovs-vsctl set Interface vm1 external_ids:iface-id=vm1"]
 
 
 def test_failing_backend_gets_a_tested_fix():
