@@ -56,6 +56,11 @@ class Trial:
         site.settle(1)
         self.findings = set(self._findings(list(site.centrals)))
         site.forget_megaflows()
+        # Later probes can break an earlier connection, if a router's MAC address moves between hosts.
+        for probe in [each for each in self.working if not in_fork(site.works, each)]:
+            del self.working[probe]
+            if (answer := tools.why(site, probe, on_hosts=True))["verdict"] == "yes":
+                wrong.append(f"{site.question(probe, answer['host'])}: {answer['sentence']}")
         self.generator = Generator(site, self.random)
         alarms = sorted(f"{each.tool}: {each.text}" for each in self.findings if each.is_error)
         return {"seed": self.seed, "network": site.kind, "working": len(self.working), "alarms": alarms, "wrong": wrong}
