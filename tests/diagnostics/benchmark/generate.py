@@ -205,7 +205,8 @@ class Generator:
         return text[: found.start()] + new + text[found.end() :]
 
     def _neighbor(self, old: str, kind: str) -> str:
-        if kind == "ip":
+        # A token can also be the prefix of a shortened IPv6 address.
+        if kind == "ip" and (":" not in old or "::" in old or old.count(":") == 7):
             return str(ip_address(old) + self.random.choice((1, 60, 1 << 80 if ":" in old else 256)))
         if kind == "mac":
             return f"{old[:-2]}{int(old[-2:], 16) ^ 0x40:02x}"

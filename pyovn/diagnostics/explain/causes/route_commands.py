@@ -63,12 +63,11 @@ def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
     is_reply = leg is question.back
     match = match_for(question, table.packet, ("src", "dst"), is_reply=is_reply)
-    is_outward = (question.goal.key == INTERNET.key) != is_reply
-    side, far = ("outport", OUTPORT) if is_outward else ("inport", INPORT)
+    side, far = ("inport", INPORT) if is_reply else ("outport", OUTPORT)
     uplink = question.network.port_at(table.packet[far])
-    if uplink and question.has_internet and (is_outward or is_reply):
-        # The port that leads to the internet stands for its addresses. Only for requests from there, the user must choose them.
-        near = match_for(question, table.packet, ("src" if is_outward else "dst",), is_reply=is_reply)
+    if uplink and question.goal.key == INTERNET.key:
+        # The port that leads to the internet stands for its servers. Only the user can choose the clients there.
+        near = match_for(question, table.packet, ("dst" if is_reply else "src",), is_reply=is_reply)
         match = f"{side} == {quote(uplink.name)} && {near}"
     words = "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST)
     return nbctl_rule(*options, *words, match=match, verdict="allow", ipv6=question.ipv6)
