@@ -6,10 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of, lost_if
 from pyovn.catalogue.fault import Fix, Kind, Rebind, atom, northbound_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import is_registered
+from pyovn.core.value import replace
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
@@ -134,7 +135,9 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
     old, new = format_mac(listed[0]), format_mac(mac)
     also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
     fix = northbound_fix("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
-    return port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
+    fault = port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
+    # If port security allows the VM's address, routers may have learned it.
+    return replace(fault, fate=lost_if(mac not in allowed))
 
 
 def _has_same_ips(addresses: tuple[str, ...], security: Sequence[str], mac: int) -> bool:

@@ -111,6 +111,11 @@ def test_floating_ip_with_the_port_of_another_vm_is_corrected():
     assert lab.sh("outside", ping).status == 0
 
 
+def test_floating_ip_for_itself_is_explained_without_a_logical_flow():
+    answer = why(lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 172.16.0.2"), "172.16.0.254 172.16.0.2 udp/53")
+    assert not answer["reached"] and "lr_in_" not in answer["sentence"], answer
+
+
 def test_doctor_finds_a_device_that_is_named_after_an_unbound_port():
     lab = lab_with("node1# ovs-vsctl clear Interface vm1 external_ids")
     assert [fault["fix"] for fault in faults(lab, "node1")] == ["ovs-vsctl set Interface vm1 external_ids:iface-id=vm1"]

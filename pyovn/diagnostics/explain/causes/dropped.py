@@ -14,12 +14,12 @@ from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
-from pyovn.diagnostics.explain.causes.route_commands import network_of
+from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.explain.causes.routes import by_policy, chosen_hop, looping, nowhere_translated, strayed, unresolved, unrouted
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
-from pyovn.diagnostics.network.words import place
+from pyovn.diagnostics.network.words import called, place
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb
@@ -101,6 +101,9 @@ def _unexplained(last: TraceStep) -> Evidence:
     """The fallback cause, which names the logical flow."""
     if not last.uuid:
         return Evidence(f"{place(last.datapath)} has no flow for it")
+    if last.stage == Stage.LR_IN_ARP_RESOLVE and destination_of(last) in last.match:
+        fact = f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot translate to another"
+        return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
     return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)
