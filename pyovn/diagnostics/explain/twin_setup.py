@@ -28,7 +28,7 @@ from pyovn.diagnostics.network.addresses import (
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.view import MACHINES, NO_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
-from pyovn.diagnostics.outside.machines import addresses_elsewhere, is_on_internet
+from pyovn.diagnostics.outside.machines import absent_from_segment, addresses_elsewhere, is_on_internet
 from pyovn.diagnostics.outside.routers import best_routes, external_gateways, routers_on, tenant_subnets, translates
 from pyovn.diagnostics.outside.segments import joined, l2_segment, physical_ports, segment_name
 from pyovn.diagnostics.reach.parties import member_of
@@ -195,6 +195,9 @@ def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) ->
     def has_ip(ip: int) -> bool:
         text = text_of(ip, ipv6=question.ipv6)
         is_elsewhere = contains(addresses_elsewhere(network, port), ip) or is_inside_address(network, End(text, text, None, (text,)))
+        # Besides the stated machines, only the addresses of the connection can be behind a complete segment.
+        is_used = any(text in (leg.source, leg.seen_destination) for leg in question.legs)
+        is_elsewhere |= absent_from_segment(network, port).has(ip) and not is_used
         return not is_elsewhere and not any(owner in ports for owner in owners(network, text))
 
     def has_mac(mac: int) -> bool:

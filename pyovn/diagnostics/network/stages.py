@@ -13,7 +13,7 @@ PORT_SECURITY = (Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC)
 REFUSING = (*ACL_EVAL, *ACL_ACTION, *PORT_SECURITY)
 """The stages that drop packets by policy. Before 23.06, the stage that evaluates ACLs also drops."""
 ROUTING = (Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
-_FOR_ONE_PORT = re.compile(r'eth\.dst == [0-9a-f:]{17}|outport == "(?!none").*"')
+_FOR_ONE_PORT = re.compile(r'eth\.dst == [0-9a-f:]{17}(?: && is_chassis_resident\(".*"\))?|outport == "(?!none").*"')
 _REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
 
 

@@ -208,7 +208,7 @@ def _host(kind, lab, random) -> Site:
     defaults = [ip_address(row.nexthop) for row in lab.rows(nb.LogicalRouterStaticRoute) if row.ip_prefix == "0.0.0.0/0" and not row.bfd]
     public = next(each.network for each in interfaces if defaults[0] in each.network)
     uplink = model.Interface(f"{defaults[0]}/{public.prefixlen}", max(localnets))
-    guests = (model.Guest(ports[name], routes=(model.Route("0.0.0.0/0", str(own.ip)),)) for name, own in subnets.items())
+    guests = (model.Guest(ports[name], routes=(model.Route("0.0.0.0/0", str(own.ip)),), complete=True) for name, own in subnets.items())
     segments = tuple(model.JoinedNetworks((name,), complete=True) for name in sorted(set(localnets)))
     outside = model.Outside(segments, (model.Router("uplink", (uplink,), complete=True),), guest=tuple(guests))
     for node in lab.nodes.values():

@@ -45,6 +45,7 @@ CASES = {
         "and works only in outside",
     ),
     "MAC address of the health checks": ("set NB_Global . options:svc_monitor_mac='02:00:00:00:01:03'", "10.0.1.3", "NB_Global reserves"),
+    "disabled link of a gateway": ("lsp-set-enabled outside-r1 disabled", "172.16.0.254", "outside-r1 is disabled"),
     "host address on a router port": ("set Logical_Router_Port r1-db networks=10.0.2.1/32", "10.0.2.2", "r1-db has 10.0.2.1/32"),
     "gateway port on another host": ("lrp-set-gateway-chassis r1-db node1", "10.0.2.2", "all VMs of its switch are on node2"),
     "second router without SNAT": (f"{SECOND_ROUTER} -- lr-nat-del r1", "172.16.0.2", "none of its NAT rules covers"),
@@ -109,6 +110,12 @@ def test_floating_ip_with_the_port_of_another_vm_is_corrected():
     assert answer["row"]["column"] == "logical_port" and lab.sh("outside", ping).status, answer
     type_in(lab, f"node1# {answer['remedy'][0]}")
     assert lab.sh("outside", ping).status == 0
+
+
+def test_pipeline_has_no_next_hop_that_a_complete_segment_lacks():
+    lab = lab_with(f"{SET_ROUTE} 172.16.0.253")
+    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}')
+    assert lab.sh("node1", "pyovn why --pipeline --no-preview --outside=/root/outside.toml vm1 internet").status == 1
 
 
 def test_floating_ip_for_itself_is_explained_without_a_logical_flow():

@@ -36,12 +36,12 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
-    port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
+    port = next((port for port in question.network.ports(last.datapath.uuid) if leg.seen_destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return only_for_snat(question, leg, last) or _unexplained(last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
     cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
-    return cause or Evidence(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
+    return cause or Evidence(f"{leg.seen_destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
 _EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
