@@ -24,6 +24,8 @@ class Interface(Entry, frozen=True):
     """With its prefix length."""
     network: str
     vlan: int = 0
+    mac: str = ""
+    """If it is given, the routers' MAC bindings are compared with it."""
 
 
 class Route(Entry, frozen=True):

@@ -19,6 +19,7 @@ from pyovn.diagnostics.network.outside_model import Entry, Guest, Outside, Route
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.routers import connected_routers, routing_table
 from pyovn.diagnostics.outside.segments import Segment, physical_ports, ports_of_machine, ports_on_segment, segment_name
+from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb
 
 _HEADER = """\
@@ -94,6 +95,8 @@ def _converted(value: object, kind: Any, place: Place) -> Any:
         raise _Mistake(place, f"{key} must be {_SCALARS[kind]}")
     if key in _RANGES and value not in _RANGES[key]:
         raise _Mistake(place, f"{key} = {value} is out of range; use {_RANGES[key][0]} to {_RANGES[key][-1]}")
+    if key == "mac" and value and parse_mac(str(value)) is None:
+        raise _Mistake(place, f'mac = "{value}" is not a MAC address')
     is_address = key in (*_ADDRESSES, *_PREFIXES) and (key, value) != ("gateway", "")
     return _address(str(value), key, place) if is_address else value
 
@@ -228,7 +231,7 @@ def format_outside(outside: Outside) -> str:
 
 def _toml(value: object) -> str:
     if isinstance(value, dict):
-        return "{ " + ", ".join(f"{key} = {_toml(inner)}" for key, inner in value.items()) + " }"
+        return "{ " + ", ".join(f"{key} = {_toml(inner)}" for key, inner in value.items() if inner != "") + " }"
     if isinstance(value, tuple | list) and value and isinstance(value[0], dict):
         return "[\n" + "".join(f"  {_toml(inner)},\n" for inner in value) + "]"
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

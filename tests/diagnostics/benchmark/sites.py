@@ -85,7 +85,7 @@ class FreshWires(CloudWires):
         """The router's second address answers no ARP request, so only a static MAC binding leads to it. There are no other machines."""
         outside = super().description()
         (router,), (segment,) = outside.router, outside.segment
-        interfaces = tuple(each for each in router.interfaces if each.address != f"{PUBLIC}2/24")
+        interfaces = tuple(replace(each, mac=format_mac(OUTSIDE.mac)) for each in router.interfaces if each.address != f"{PUBLIC}2/24")
         return replace(outside, router=(replace(router, interfaces=interfaces),), segment=(replace(segment, complete=True),))
 
 

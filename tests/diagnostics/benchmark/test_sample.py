@@ -48,7 +48,7 @@ def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_
     assert not site.works(probe) and answer["verdict"] != "yes" and "no router port r1-s1" in answer["sentence"]
 
 
-@pytest.mark.xfail(strict=True, reason="the model of the outside has no MAC addresses, so a static MAC binding is believed")
+@pytest.mark.xfail(strict=True, reason="unless the outside states the MAC address, a static MAC binding is believed")
 def test_wrong_static_mac_binding_of_the_physical_router_is_noticed():
     lab = lab_with("static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding")
     assert pings(lab, "1.1.1.1") == why(lab, "vm1 internet")["reached"]

@@ -118,6 +118,27 @@ def test_pipeline_has_no_next_hop_that_a_complete_segment_lacks():
     assert lab.sh("node1", "pyovn why --pipeline --no-preview --outside=/root/outside.toml vm1 internet").status == 1
 
 
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding",
+        "node1# for row in $(ovn-sbctl --bare --columns=_uuid list MAC_Binding); do "
+        "ovn-sbctl set MAC_Binding $row 'mac=\"02:00:00:00:00:be\"'; done",
+    ],
+    ids=["static", "learned"],
+)
+def test_mac_binding_is_compared_with_the_stated_router(mistake):
+    lab = lab_with("node1# ip netns exec vm1 ping -c 2 1.1.1.1")
+    mac = lab.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.254").strip()
+    lab.nodes["node1"].shell.files.write("/root/outside.toml", ROUTER.replace(" }]", f', mac = "{mac}" }}]'))
+    assert why(lab, "--outside=/root/outside.toml vm1 internet")["certain"]
+    type_in(lab, mistake)
+    answer = why(lab, "--outside=/root/outside.toml vm1 internet")
+    assert f"that address is at {mac}" in answer["sentence"] and not pings(lab, "1.1.1.1"), answer
+    type_in(lab, f"node1# {answer['remedy'][0]}")
+    assert pings(lab, "1.1.1.1")
+
+
 def test_floating_ip_for_itself_is_explained_without_a_logical_flow():
     answer = why(lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 172.16.0.2"), "172.16.0.254 172.16.0.2 udp/53")
     assert not answer["reached"] and "lr_in_" not in answer["sentence"], answer

@@ -10,10 +10,14 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
+from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, parse_address
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, address_of, parse_address
+from pyovn.diagnostics.network.links import own_addresses
 from pyovn.diagnostics.network.words import command, nbctl
+from pyovn.diagnostics.outside.machines import absent_from_segment
+from pyovn.diagnostics.outside.routers import stated_routers
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
@@ -52,18 +56,32 @@ def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 
 def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The causes for static MAC bindings of a machine outside, for which a router on that network has learned another MAC address."""
+    """The causes for the MAC bindings of a machine outside that has another MAC address. The user may have stated that address, or, for a
+    static binding, a router on that network may have learned it.
+    """
     network = question.network
     for binding in used_bindings(question, leg) if leg.arrived else ():
         port, address, _ = binding
         side, static = network.peer(port), question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)
-        if side is None or not network.localnets(side.datapath) or not any(_has(row, address) for row in static):
+        if side is None or not network.localnets(side.datapath):
             continue
-        names = {each.name for each, _ in network.routers(side.datapath)}
-        rows = question.southbound.where(sb.MACBinding, "ip", str(address))
-        learned = {parse_mac(row.mac) or 0 for row in rows if row.logical_port in names} - {0}
-        if learned and address.mac not in learned:
-            yield replace(_stale(question, binding, min(learned)), fate=Fate.PERHAPS_LOST)
+        macs = stated = _stated_macs(question, side.datapath, address)
+        if not macs and any(_has(row, address) for row in static):
+            names = {each.name for each, _ in network.routers(side.datapath)}
+            rows = question.southbound.where(sb.MACBinding, "ip", str(address))
+            macs = {parse_mac(row.mac) or 0 for row in rows if row.logical_port in names} - {0}
+        if macs and address.mac not in macs:
+            yield replace(_stale(question, binding, min(macs), is_stated=bool(stated)), fate=Fate.PERHAPS_LOST)
+
+
+def _stated_macs(question: Question, switch: str, hop: PortAddress) -> set[int]:
+    """The MAC addresses that the user has stated for a next hop. One that a complete segment lacks can only stand for a stated router."""
+    network = question.network
+    interfaces = [own for router in stated_routers(network, switch) for own in router.interfaces]
+    is_absent = any(absent_from_segment(network, port).has(hop.ip) for port in network.localnets(switch))
+    is_alias = is_absent and not (hop.ip in own_addresses(network, switch) or translating(network, str(hop)) or owners(network, str(hop)))
+    macs = {parse_mac(own.mac) or 0 for own in interfaces if is_alias or address_of(own.address).ip == hop.ip}
+    return set() if 0 in macs else macs
 
 
 def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
@@ -76,12 +94,14 @@ def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
     return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed} - {UNKNOWN_MAC}
 
 
-def _stale(question: Question, binding: UsedBinding, right: int) -> Evidence:
+def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: bool = False) -> Evidence:
     port, address, _ = binding
     fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
     for row in question.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
         if _has(row, address):
             decided, remedy = Row("Static_MAC_Binding", row.ip, "mac"), nbctl("static-mac-binding-del", port.name, row.ip)
+            if is_stated:
+                remedy = nbctl("--may-exist", "static-mac-binding-add", port.name, row.ip, format_mac(right))
             return Evidence(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
     learned = next(row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address))
     decided, remedy = Row("MAC_Binding", learned.ip, "mac", learned.uuid), command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
