@@ -48,8 +48,6 @@ from pyovn.schemas import nb, sb
 SINGLE_HOSTS = 10
 FLOOD = 2000
 STORM_S = 300.0
-BUSY = 0.2
-"""The share of a core that the probes of a crowd may take while the server counts as idle."""
 
 
 def one(site: Site, asked: argparse.Namespace) -> Figures:
@@ -74,6 +72,16 @@ def attach(site: Site, asked: argparse.Namespace) -> None:
         site.crowd.add(site.client(number, has_rows=False))
         assert wait_until(lambda: site.crowd.behind < 50)
     assert wait_until(lambda: not site.crowd.behind)
+
+
+def idle_share(site: Site) -> float:
+    """The share of a core below which the server counts as idle. The probes of 500 hosts alone cost upstream's server half a core."""
+    shares = []
+    for _ in range(2):
+        before = site.server.cpu_s("sb")
+        time.sleep(PROBE_INTERVAL_S)
+        shares.append((site.server.cpu_s("sb") - before) / PROBE_INTERVAL_S)
+    return min(0.2 + min(shares), 0.9)
 
 
 def set_probes(site: Site, seconds: float) -> None:
@@ -139,10 +147,11 @@ def spent_on(site: Site, work: Callable[[], object], share: float) -> float:
 
 def changes(site: Site, asked: argparse.Namespace) -> Figures:
     attach(site, asked)
+    idle = idle_share(site)
     kinds, lost = kinds_of_change(site, asked), site.lost_connections()
     with site.probed(site.server, "sb"):
         for change in kinds.values():
-            spent_on(site, lambda change=change: change(0), BUSY)
+            spent_on(site, lambda change=change: change(0), idle)
     yield "the longest silence during changes, s", site.longest_silence_s
     yield "connections lost during changes", site.lost_connections() - lost
     set_probes(site, 0)
@@ -156,6 +165,7 @@ def changes(site: Site, asked: argparse.Namespace) -> Figures:
 def floods(site: Site, asked: argparse.Namespace) -> Figures:
     """The MAC bindings belong to the routers' gateway ports. The FDB rows belong to one datapath that all hosts copy, if there is one."""
     attach(site, asked)
+    idle = idle_share(site)
     rows = {
         dict(row["external_ids"][1])["name"]: row for row in select(site.central, "Datapath_Binding", "_uuid", "tunnel_key", "external_ids")
     }
@@ -176,10 +186,10 @@ def floods(site: Site, asked: argparse.Namespace) -> Figures:
     lost = site.lost_connections()
     with site.probed(site.server, "sb"):
         for title, table, row in (("a MAC binding", "MAC_Binding", binding), ("an FDB row", "FDB", entry)):
-            yield f"{title} in a flood, ms", 1e3 * spent_on(site, lambda row=row: flood(row), BUSY) / FLOOD
+            yield f"{title} in a flood, ms", 1e3 * spent_on(site, lambda row=row: flood(row), idle) / FLOOD
             yield "  rows that were not written", FLOOD - len(select(site.central, table, "_uuid"))
             expiry = [{"op": "delete", "table": table, "where": []}]
-            spent_on(site, lambda expiry=expiry: transact(site.central.sb, sb.SCHEMA, expiry), BUSY)
+            spent_on(site, lambda expiry=expiry: transact(site.central.sb, sb.SCHEMA, expiry), idle)
     yield "the longest silence during floods, s", site.longest_silence_s
     yield "connections lost during floods", site.lost_connections() - lost
 
