@@ -109,8 +109,9 @@ def _host_name(node: Node) -> str:
     """
     from pyovn.diagnostics.doctor.tunnels import rivals, wrong_endpoints
 
-    if rivals(node) and not any(wrong_endpoints(node)):
-        return rivals(node)[0].title
+    others = rivals(node)
+    if others and not any(wrong_endpoints(node)):
+        return others[0].title
     if node.is_unregistered:
         return HostIds.hostname(node.settings) or HostIds.system_id(node.settings)
     return node.chassis.title
