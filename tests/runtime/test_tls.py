@@ -9,8 +9,9 @@ import ssl
 import struct
 import subprocess
 import threading
+from collections import Counter
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -324,6 +325,22 @@ def test_clients_that_gave_up_in_the_listen_queue_get_no_handshake(loop: Loop, i
         loop.run(until=lambda: bool(accepted), timeout_s=PATIENCE_S)
         assert [stream.name for stream in accepted] == [f"ssl:127.0.0.1:{patient.getsockname()[1]}"]
     accepted[0].close()
+    listener.close()
+
+
+def test_a_crowd_of_tls_clients_is_accepted_a_few_at_a_time(loop: Loop, identity: TlsSettings) -> None:
+    iterations: list[int] = []
+
+    def accept(stream: Stream) -> None:
+        iterations.append(loop.iteration)
+        stream.close()
+
+    listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), accept, tls=Tls(identity))
+    with ExitStack() as crowd:
+        for _ in range(20):
+            crowd.enter_context(socket.create_connection(("127.0.0.1", listener.port)))
+        assert loop.run(until=lambda: len(iterations) == 20, timeout_s=PATIENCE_S)
+    assert max(Counter(iterations).values()) <= 4
     listener.close()
 
 

@@ -38,8 +38,8 @@ BACKLOG_LIMIT = 1024 * 1024
 
 TLS_RECORD = 16384
 WRITE_PARTS = 64
-ACCEPT_BATCH = 16
-"""The number of connections accepted in one loop iteration, which bounds the time for their TLS handshakes."""
+ACCEPT_BATCH, TLS_ACCEPT_BATCH = 16, 4
+"""The number of connections accepted in one loop iteration. A TLS handshake takes up to 8 ms, during which no probe is answered."""
 LISTEN_BACKLOG = 1024
 TCP_ESTABLISHED = 1
 ACCEPT_AGAIN_S = 1.0
@@ -423,7 +423,7 @@ class Listener:
 
     def _on_readable(self) -> None:
         assert self._sock is not None
-        for _ in range(ACCEPT_BATCH):
+        for _ in range(ACCEPT_BATCH if self.tls is None else TLS_ACCEPT_BATCH):
             try:
                 sock, address = self._next_connection(self._sock)
             except (BlockingIOError, ConnectionError):
