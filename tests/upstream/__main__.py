@@ -1,11 +1,13 @@
 """Run the test suites of built trees of Open vSwitch and OVN with pyovn's programs. Tests that already have a result do not run again."""
 
 import argparse
+import math
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 from tests.upstream import catalog, sandbox
 from tests.upstream.results import EXPECTED, Results, expected_failures, is_unexpected
@@ -35,12 +37,13 @@ def parse(arguments):
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
     add("--patience", type=int, default=40, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
     add("--jobs", type=int, default=1, metavar="N", help="how many tests run at once (default: %(default)s)")
+    add("--third", type=int, metavar="SEED", help="run only a random third of each file's tests that are not expected to fail")
     add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
     add("--report", action="store_true", help="run nothing, and only report the results so far")
     add("--write-manual", action="store_true", help="write the table of results into the manual")
     options = parser.parse_args(arguments)
-    if options.write_manual and options.files:
-        parser.error("the manual's table covers all files, so --write-manual takes none")
+    if options.write_manual and (options.files or options.third is not None):
+        parser.error("the manual's table covers all tests, so --write-manual takes no files and no --third")
     return options
 
 
@@ -55,6 +58,11 @@ def chosen_cases(options, trees):
             sys.exit(f"{file.name}: the suite lacks some of the chosen tests, or has them as variants that are not run")
         chosen.setdefault(file.name, []).extend(cases)
     return chosen
+
+
+def third_of(cases, seed, expected):
+    passing = [case for case in cases if case.name not in expected]
+    return sorted(Random(seed).sample(passing, math.ceil(len(passing) / 3)), key=lambda case: case.number)
 
 
 def is_due(result, again, expected):
@@ -89,6 +97,8 @@ def main(arguments):
     chosen = chosen_cases(options, trees)
     if not chosen:
         return 0
+    if options.third is not None:
+        chosen = {name: third_of(of_file, options.third, expected) for name, of_file in chosen.items()}
     cases = [case for of_file in chosen.values() for case in of_file]
     if not options.report:
         run([case for case in cases if is_due(results.latest.get(case.name), options.again, expected)], options, trees, results)

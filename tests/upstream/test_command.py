@@ -81,6 +81,13 @@ def test_a_run_resumes_and_repeats_only_what_is_asked(command, tmp_path):
     assert (journal.count("works"), journal.count("differs twice")) == (1, 2)
 
 
+def test_a_third_leaves_out_expected_failures_and_depends_only_on_its_seed(command, tmp_path):
+    expect(tmp_path, "differs twice")
+    assert command("learn.at", "--third=7") == command("learn.at", "--third=7") == 0
+    (name,) = Results(tmp_path / "results").latest
+    assert "differs twice" not in name
+
+
 def test_a_test_that_hangs_is_ended_with_its_daemons(command, tmp_path):
     assert command("bfd.at:6", "--limit=0.5") == 1
     assert Results(tmp_path / "results").latest["bfd.at: hangs"].outcome is Outcome.TIMED_OUT
