@@ -74,6 +74,13 @@ def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
     return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
 
 
+def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Evidence:
+    """The fault if none of a router port's registered gateway chassis, the preferred one first, has claimed its chassisredirect port."""
+    names = some_of([host.title for host in hosts])
+    sentence = f"no host is the gateway of {router_port}: it is assigned to {names}, whose ovn-controller has not claimed it"
+    return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), Fix(("pyovn", "doctor"), hosts[0].title))
+
+
 def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:
     """The fault if exactly one host has the `wanted` name, but with or without a domain. `requests` counts the ports that request each
     name.

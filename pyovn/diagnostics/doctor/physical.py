@@ -249,7 +249,8 @@ def mappings(node: Node) -> Iterator[Finding]:
     mapped, reported = mapped_bridges(node), set()
     for localnets, reason in _needed_localnets(node, lambda rows: mapped.keys().isdisjoint(map(network_of, rows))):
         ports = {network_of(row): row.logical_port for row in localnets}
-        if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis)):
+        unused = sorted(mapped.keys() - {network_of(row) for rows in node.localnets.values() for row in rows})
+        if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis, unused)):
             reported.add(frozenset(ports))
             yield finding_of(fault, reason)
     yield from _missing_chassis_macs(node)

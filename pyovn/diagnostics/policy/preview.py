@@ -109,8 +109,9 @@ class Preview:
         self._own_after = self._own_flows()
 
     def problems(self) -> set[Problem]:
-        """The findings of `ovn-nbctl problems`."""
-        return set(in_release((*self.compiler.problems, *self.compiler.db.items(SHOWN)), self.newer_release))
+        """The findings of `ovn-nbctl problems`, except for unclaimed gateways, because a copy has no hosts that could claim them."""
+        shown = (problem for problem in self.compiler.db.items(SHOWN) if problem.table != "Port_Binding")
+        return set(in_release((*self.compiler.problems, *shown), self.newer_release))
 
     def dependencies(self) -> list[Dependency]:
         """The requirements of the transactions that the logical flows do not show."""

@@ -6,6 +6,7 @@ problems` and the network map show them.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
 from itertools import combinations, product
@@ -14,10 +15,11 @@ from typing import Any
 
 from pyovn.catalogue.acls import only_local_senders, receiver_groups, sender_groups
 from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.hosts import Host, hosts_of, unmapped
-from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed
+from pyovn.catalogue.fault import as_seen_on
+from pyovn.catalogue.hosts import Host, hosts_of, runs_controller, unmapped
+from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere, without_remote_host
-from pyovn.catalogue.reports import decode
+from pyovn.catalogue.reports import Report, decode
 from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
@@ -32,6 +34,9 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds
 
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
+
+_NO_BRIDGE = re.compile(r"bridge not found for \w+ port '(.*)' with network name '(.*)'")
+"""The report of ovn-controller, in upstream's words."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
@@ -214,7 +219,8 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalSwitchPort, ref)
     network = SwitchPortOptions.network_name(row.options) if row else ""
     if row and network and _CHASSIS(db, "") and not _NETWORKS(db, network):
-        meant = _near(network, _NETWORKS(db, ""))
+        unused = _unused(db, _NETWORKS(db, ""))
+        meant = _near(network, _NETWORKS(db, "")) or (unused[0] if len(unused) == 1 else "")
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
         remedy = f"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings={quote(network)}:BRIDGE"
         switch = topology.switch_of(db, ref)
@@ -224,6 +230,38 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
             fact, remedy = f"{fact}; did you mean {meant}?", nbctl("set", PORT, row.name, f"options:network_name={meant}")
         # A switch with several segments may have one without hosts.
         yield Problem(PORT, row.name, fact, remedy, is_idle=bool(mapped))
+
+
+def _named_network(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(LogicalSwitchPort, ref):
+        yield SwitchPortOptions.network_name(row.options), ref
+
+
+_PHYSICAL_PORTS = some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway"))
+_NAMING = index((_PHYSICAL_PORTS, _named_network))
+"""The ports that name each physical network."""
+
+
+def _unused(db: Engine, networks: Iterable[str]) -> list[str]:
+    """Those of some physical networks that no port names."""
+    return sorted(network for network in networks if not _NAMING(db, network))
+
+
+def _unmapped(db: Engine, host: Host, localnets: dict[str, str]) -> Evidence | None:
+    return unmapped(host, localnets, list(all_hosts(db).values()), _unused(db, host.mappings))
+
+
+def _mapping_remedy(db: Engine, report: Report, chassis: str | None) -> str:
+    """The fix for a report of a port whose physical network the host does not map. A host alone cannot tell which name is misspelled."""
+    found, host = _NO_BRIDGE.fullmatch(report.text), all_hosts(db).get(chassis or "")
+    if found is None or host is None:
+        return ""
+    port, network = found.groups()
+    if _NETWORKS(db, network):
+        fault = _unmapped(db, host, {network: port})
+        return as_seen_on(host.title, fault.remedy[0]) if fault else ""
+    problems = (problem for ref in db.find(LogicalSwitchPort, "name", port) for problem in physical(db, ref))
+    return next((problem.remedy for problem in problems if problem.remedy.startswith("ovn-nbctl")), "")
 
 
 def physical_networks(db: Engine) -> set[str]:
@@ -249,8 +287,9 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
             kind, _, name = report.subject.partition(":")
             # The catalogue's fix is the same command, with its purpose for the clouds.
             fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name).line() else None
+            remedy = fault.remedy[0] if fault else _mapping_remedy(db, report, row.chassis) or report.remedy
             if kind != "port" or not awaits_renamed_host(db, name):
-                yield Problem("Chassis", row.name, report.text, fault.remedy[0] if fault else report.remedy, row.chassis or "")
+                yield Problem("Chassis", row.name, report.text, remedy, row.chassis or "")
 
 
 def gateway_peer(db: Engine, ref: str) -> Iterator[Problem]:
@@ -263,6 +302,27 @@ def gateway_peer(db: Engine, ref: str) -> Iterator[Problem]:
         yield problem_of(db, half_claimed(peer.logical_port, row.logical_port, host))
 
 
+def unclaimed_gateway(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports the unbound chassisredirect port of a router, if one of its gateway chassis is registered."""
+    row = db.get(sb.PortBinding, ref)
+    if row is None:
+        return
+    name = PortOptions.distributed_port(row.options)
+    for port in db.find(LogicalRouterPort, "name", name):
+        registered = {host.name: host for host in all_hosts(db).values() if runs_controller(host)}
+        if hosts := [registered[each] for each in _gateway_names(db, port) if each in registered]:
+            yield problem_of(db, not_claimed(name, row.logical_port, hosts))
+
+
+def _gateway_names(db: Engine, ref: str) -> list[str]:
+    """The names of a router port's gateway chassis, the preferred one first."""
+    port = db.get(LogicalRouterPort, ref) or LogicalRouterPort(ref)
+    members: list[HAChassis | GatewayChassis | None] = [db.get(GatewayChassis, each) for each in port.gateway_chassis]
+    if port.ha_chassis_group and (shared := db.get(HAChassisGroup, port.ha_chassis_group)):
+        members = [db.get(HAChassis, each) for each in shared.ha_chassis]
+    return [member.chassis_name for member in sorted(filter(None, members), key=lambda member: -member.priority)]
+
+
 def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an active gateway that lacks a bridge mapping which other hosts have."""
     row = db.get(sb.PortBinding, ref)
@@ -270,7 +330,7 @@ def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
     side = _binding(db, PortOptions.peer(port.options)) if port else None
     if row and side and (host := all_hosts(db).get(row.chassis or "")):
         localnets = dict(_LOCALNETS(db, side.datapath))
-        if any(_NETWORKS(db, network) for network in localnets) and (fault := unmapped(host, localnets, list(all_hosts(db).values()))):
+        if any(_NETWORKS(db, network) for network in localnets) and (fault := _unmapped(db, host, localnets)):
             yield problem_of(db, fault)
 
 
@@ -355,6 +415,7 @@ def port_key(db: Engine, ref: str) -> Iterator[Problem]:
         yield problem_of(db, fault)
 
 
+_UNBOUND_GATEWAYS = some(sb.PortBinding, lambda row: row.type == "chassisredirect" and not row.chassis)
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: bool(row.gateway_chassis)), gateway),
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
@@ -363,8 +424,9 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (_REQUESTS, lambda db, name: iter(renamed(db, name))),
     (sb.DatapathBinding, missing_tunnels),
     (some(sb.PortBinding, lambda row: row.type in GATEWAYS and bool(row.chassis)), gateway_mapping),
-    (some(sb.PortBinding, lambda row: row.type == "chassisredirect" and not row.chassis), gateway_peer),
-    (some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway")), physical),
+    (_UNBOUND_GATEWAYS, gateway_peer),
+    (_UNBOUND_GATEWAYS, unclaimed_gateway),
+    (_PHYSICAL_PORTS, physical),
     (some(ACL, lambda row: bool(sender_groups(row))), senders_elsewhere),
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),

@@ -34,7 +34,8 @@ def test_host_needs_only_one_segment_of_a_switch(mappings):
 
 def test_host_without_a_segment_gets_all_of_them_as_alternatives():
     (finding,) = physical.mappings(on_segments("other:br-x"))
-    assert finding.problem == "this host maps no bridge to any of the physical networks seg1, seg2"
+    unused = "it maps other, for which no switch has a localnet port"
+    assert finding.problem == f"this host maps no bridge to any of the physical networks seg1, seg2; {unused}"
     assert "ovn-bridge-mappings=other:br-x,NETWORK:BRIDGE  # " in finding.fix
 
 
