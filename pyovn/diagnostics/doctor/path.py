@@ -32,6 +32,7 @@ CHECKS = (
     "VM devices",
     "conntrack",
     "MAC bindings",
+    "MAC tables",
 )
 """The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway.
 `underlay` and `endpoint` are the parts of the doctor's `uplinks` and `tunnels` that concern the tunnel endpoints. A cause comes before its
@@ -68,18 +69,19 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     # Import late: a central node does not need these modules, and loading them would delay every answer.
     from pyovn.diagnostics.doctor import report
     from pyovn.diagnostics.doctor.physical import down_underlay, flows, uplinks
-    from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
+    from pyovn.diagnostics.doctor.tunnels import tunnel_faults, wrong_endpoints
 
     checks = {name: check.test for name, check in report.CHECKS.items()}
     checks |= {"flows": partial(flows, with_comparison=False), "uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
-    checks["endpoint"] = wrong_endpoints
+    endpoints = report.result_of("endpoint", wrong_endpoints, node)
+    checks["tunnels"] = partial(tunnel_faults, has_wrong_endpoint=bool(endpoints.findings))
     faults, subports = list[LocalFault](), dict[str, list[str]]()
     with suppress(CannotCheck):
-        host = _host_name(node)
+        host = _host_name(node, has_wrong_endpoint=bool(endpoints.findings))
         for check in CHECKS:
-            result = report.result_of(check, checks[check], node)
-            # The path of an answer can show that the host needs an uplink after all.
-            findings = [*result.findings, *result.notes] if check == "uplinks" else result.findings
+            result = endpoints if check == "endpoint" else report.result_of(check, checks[check], node)
+            # The path of an answer can show that the host needs an uplink, or a port its frames, after all.
+            findings = [*result.findings, *result.notes] if check in ("uplinks", "MAC tables") else result.findings
             faults += (LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=node.plugged) for each in findings)
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     # A subport has a conntrack zone of its own.
@@ -103,14 +105,14 @@ def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
     return found
 
 
-def _host_name(node: Node) -> str:
+def _host_name(node: Node, *, has_wrong_endpoint: bool) -> str:
     """The name by which `pyovn why` refers to this host. After a change of `system-id`, this is taken from the old Chassis row, which
     still has the ports.
     """
-    from pyovn.diagnostics.doctor.tunnels import rivals, wrong_endpoints
+    from pyovn.diagnostics.doctor.tunnels import rivals
 
     others = rivals(node)
-    if others and not any(wrong_endpoints(node)):
+    if others and not has_wrong_endpoint:
         return others[0].title
     if node.is_unregistered:
         return HostIds.hostname(node.settings) or HostIds.system_id(node.settings)
@@ -160,6 +162,8 @@ def _as_evidence(fault: LocalFault) -> Evidence:
 
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     hops = [hop for hop in (*answer.way, *answer.back) if hop.host == fault.host]
+    if fault.check == "MAC tables" and fault.host not in answer.uplinks:
+        return False
     if fault.finding.port:
         ports = {fault.finding.port, *fault.subports}
         return any(hop.inport in ports or hop.outport in ports for hop in (*answer.way, *answer.back))

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.liveness import other_hosts
+from pyovn.diagnostics.doctor.mac_tables import mac_tables
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.owners import with_owners_fix
 from pyovn.diagnostics.doctor.services import with_own_service
@@ -70,6 +71,7 @@ CHECKS = {
     "IPsec": Check(optional.ipsec, Role.IPSEC_HOST),
     "ovn-ic": Check(optional.interconnection, Role.INTERCONNECTION),
     "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
+    "MAC tables": Check(mac_tables, Role.HOST),
     "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
     "certificates": Check(daemons.certificates, Role.ANY),
     "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),

@@ -65,6 +65,14 @@ def _floating(node: Node, links: list[Link]) -> dict[str, set[tuple[str, bool]]]
     return _residents(node, Stage.LR_IN_GW_REDIRECT, routers)
 
 
+def is_received_here(node: Node, port: sb.PortBinding) -> bool:
+    """Whether only this host takes a physical network's frames for a port of a distributed router."""
+    names = {PortOptions.chassis_redirect_port(port.options)} - {""}
+    for side in node.bindings("logical_port", [] if names else [PortOptions.peer(port.options)]):
+        names = {name for name, _ in _residents(node, Stage.LS_IN_L2_LKUP, [side.datapath]).get(side.logical_port, ())}
+    return any(row.logical_port in names for row in node.bound_ports)
+
+
 def _routers(node: Node, switches: Collection[str]) -> Collection[list[Link]]:
     """The links of each distributed router that is attached to one of the `switches`, and has a VM or a gateway on this host."""
     local = {row.datapath for row in node.bound_ports} if switches else set()

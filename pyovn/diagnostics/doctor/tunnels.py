@@ -132,8 +132,14 @@ def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, 
 
 def endpoint(node: Node) -> Iterator[Finding]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
+    yield from (wrong := list(wrong_endpoints(node)))
+    yield from tunnel_faults(node, has_wrong_endpoint=bool(wrong))
+
+
+def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
-    yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
+    if not has_wrong_endpoint:
+        yield from _broken_tunnels(node)
     yield from _large_keys(node)
     if remote := [row for row in node.all_chassis if ChassisConfig.is_remote(row.other_config)]:
         yield from _not_interconnected(node, remote)

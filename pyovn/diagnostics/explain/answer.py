@@ -26,6 +26,7 @@ from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.explain.doubts import reasons_to_doubt
+from pyovn.diagnostics.explain.guest_doubts import second_interfaces, sparing_hairpin
 from pyovn.diagnostics.explain.notes import notes
 from pyovn.diagnostics.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
 from pyovn.diagnostics.explain.packet_trace import packet_traces
@@ -153,7 +154,7 @@ def explain(question: Question) -> Answer:
     entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = _sent(question)
-    answer = _by_flows(question, [Path(each, list(causes(each))) for each in attempts])
+    answer = _by_flows(question, [Path(each, [sparing_hairpin(each, loss) for loss in causes(each)]) for each in attempts])
     ends = (port for attempt in attempts for leg in attempt.legs for port in (leg.port, leg.departed if leg.arrived else None))
     return _verified(attempts, replace(answer, incomplete=gaps(network, ends)))
 
@@ -188,7 +189,7 @@ def _verified(attempts: list[Question], answer: Answer) -> Answer:
     doubts = [each for journey in journeys for each in reasons_to_doubt(question.network, journey)]
     if question.there and question.there.context:
         doubts += not_understood(question.there.context)
-    doubts += (each for attempt in attempts for each in outdated_on_path(attempt))
+    doubts += (each for attempt in attempts for each in (*outdated_on_path(attempt), *second_interfaces(attempt)))
     relevant = _relevant(doubts, answer.verdict)
     twin_decides = answer.certain and {each.fate for each in relevant} == {Fate.UNMODELLED}
     if not twin_decides and question.pipeline != "always":

@@ -21,7 +21,7 @@ from pyovn.diagnostics.endpoints.translations import (
     seen_from_outside,
     translating,
 )
-from pyovn.diagnostics.network.addresses import address_of, addresses_in, is_private, parse_address
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, is_private, parse_address
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
@@ -43,6 +43,7 @@ from pyovn.diagnostics.outside.routers import (
 from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, ports_on_segment, segment_at, segments_of, toward_outside
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.logical.sets import Range
+from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 
@@ -200,12 +201,20 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
         placed = exactly(address_of(address).ip for address, ports in places if ports and port not in ports)
         return union([placed, unused_neighbors(network, port), *_unrouted_subnets(network, port.datapath)]).ranges()
     if port.name in network.guests and network.guests[port.name].complete:
-        return (ANY_ADDRESS[True] - exactly(address_of(own).ip for own in guest_addresses(network, port))).ranges()
+        own = [*map(address_of, guest_addresses(network, port)), *_virtual_addresses(network, port)]
+        return (ANY_ADDRESS[True] - exactly(address.ip for address in own)).ranges()
     if node := node_of(network, port.name):
         # A node returns the packets for services to its gateway router. Any other VIP is the address of some node.
         services = (vip for vip in balanced(network) if node.router_port.datapath in translating(network, vip))
         return exactly(address_of(vip).ip for vip in services if vip not in ips_of(node.router_port)).ranges()
     return ()
+
+
+def _virtual_addresses(network: ReadNetwork, vm: LogicalPort) -> Iterator[PortAddress]:
+    """The addresses of the virtual ports that a VM may claim."""
+    for port in network.ports(vm.datapath, "virtual"):
+        if vm.name in SwitchPortOptions.virtual_parents(port.options).split(","):
+            yield from filter(None, [parse_address(SwitchPortOptions.virtual_ip(port.options))])
 
 
 @remembered

@@ -122,7 +122,7 @@ def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Ev
 
 
 def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if a request enters a transit switch of ovn-ic from a router that has no gateway chassis there. The other zone may still
+    """The cause if a packet enters a transit switch of ovn-ic from a router that has no gateway chassis there. The other zone may still
     have another way back.
     """
     network, remote = question.network, leg.departed

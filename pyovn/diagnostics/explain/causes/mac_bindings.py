@@ -65,7 +65,7 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
         side, static = network.peer(port), question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)
         if side is None or not network.localnets(side.datapath):
             continue
-        macs = stated = _stated_macs(question, side.datapath, address)
+        macs = stated = _stated_macs(question, leg, side.datapath, binding)
         if not macs and any(_has(row, address) for row in static):
             names = {each.name for each, _ in network.routers(side.datapath)}
             rows = question.southbound.where(sb.MACBinding, "ip", str(address))
@@ -74,12 +74,14 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield replace(_stale(question, binding, min(macs), is_stated=bool(stated)), fate=Fate.PERHAPS_LOST)
 
 
-def _stated_macs(question: Question, switch: str, hop: PortAddress) -> set[int]:
+def _stated_macs(question: Question, leg: Leg, switch: str, binding: UsedBinding) -> set[int]:
     """The MAC addresses that the user has stated for a next hop. One that a complete segment lacks can only stand for a stated router."""
-    network = question.network
+    network, hop = question.network, binding.address
     interfaces = [own for router in stated_routers(network, switch) for own in router.interfaces]
     is_absent = any(absent_from_segment(network, port).has(hop.ip) for port in network.localnets(switch))
     is_alias = is_absent and not (hop.ip in own_addresses(network, switch) or translating(network, str(hop)) or owners(network, str(hop)))
+    # A router on another switch of the segment may have the address.
+    is_alias = is_alias and not _answers(leg, binding)
     macs = {parse_mac(own.mac) or 0 for own in interfaces if is_alias or address_of(own.address).ip == hop.ip}
     return set() if 0 in macs else macs
 

@@ -111,6 +111,7 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
         has_no_route = is_translated and (back.tables[-1].stage == Stage.LR_IN_IP_ROUTING or _has_strayed(question, back))
         yield from (*drops, *sources) if has_no_route else (*sources, *drops)
+        yield from unannounced_router(question, back)
         yield from _outside(question, back)
     if question.later is not None and not question.later.arrived:
         yield _dropped(question, question.later)
