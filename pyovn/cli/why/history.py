@@ -9,7 +9,7 @@ from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.copies import scratch, without_flows
 from pyovn.cli.why.history_log import Log, find_log
 from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, time_of, transaction_of
-from pyovn.cli.why.history_undo import with_fix
+from pyovn.cli.why.history_undo import with_fix, with_untested_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.replies import SERVICES, answer_to
@@ -20,13 +20,15 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import Fetch, with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.endpoints.lookup import unknown_name
+from pyovn.diagnostics.endpoints.lookup import INTERNET, unknown_name
 from pyovn.diagnostics.explain.answer import is_one_kind, traffic_of
 from pyovn.diagnostics.explain.result import Answer, Verdict
+from pyovn.diagnostics.history.reactions import INTERCONNECTION, NORTHD, daemon_of, trigger_of
 from pyovn.diagnostics.history.rows import Rows
 from pyovn.diagnostics.history.search import Finding, Search
+from pyovn.diagnostics.history.suspects import Suspects
 from pyovn.diagnostics.history.timeline import state_in
-from pyovn.diagnostics.history.trial import Grade, Outcome, Trial, outcome_of
+from pyovn.diagnostics.history.trial import Grade, Outcome, Trial, outcome_of, unless_same_path
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.liveness import sessions
@@ -38,7 +40,9 @@ from pyovn.schemas import nb, sb, vswitch
 
 ONE_PACKET = "--history needs two single endpoints and one kind of packet"
 PASSES = "the traffic passes now, so no earlier state was searched"
+IN_ZONE = "the traffic passes as far as this availability zone shows"
 RECENT = 3
+ORIGINS = {NORTHD: "check the BFD peer, and the way to it", INTERCONNECTION: "search the history of the other availability zone"}
 
 
 class _Inquiry:
@@ -47,6 +51,7 @@ class _Inquiry:
     def __init__(self, call: QuestionRun, words: Sequence[str], log: Log) -> None:
         self.call, self.log, self._tests = call, log, count(1)
         self._holders: dict[str, str] = {}
+        self._interfaces: Sequence[vswitch.Interface] = ()
         # Without traffic, each answer would also list all traffic that passes.
         self.words = words if words[2:] or words[1] in SERVICES else [*words, "icmp"]
         self.backup = state_in(call.host.records(nb.SCHEMA, call.options["backup"])[0]) if "backup" in call.options else None
@@ -65,7 +70,7 @@ class _Inquiry:
 
         def ask(north: Fetch, south: Fetch) -> Answer:
             network = ReadNetwork(north, south if server is None else with_sessions(south, server), outside=outside)
-            return self.answer(network, ["no-hosts"] if server is None else [])
+            return self.answer(network, ["no-hosts"]) if server is None else self.answer(network, [], self._interfaces)
 
         def test(rows: Rows) -> Outcome:
             self.call.host.progress(f"searching {counted(self.log.timeline.end, 'transaction')}: test {next(self._tests)}")
@@ -94,8 +99,40 @@ class _Inquiry:
         after = search.now if finding.position is None else search.outcomes[finding.position + 1]
         history = replace(self.history(search, "found", *notes), causes=causes, is_latest=not untested)
         history = replace(history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else "")
+        if daemon := daemon_of(finding.causes[0]):
+            return self._with_trigger(history, finding, daemon)
         self.call.host.progress("testing the fix")
         return with_fix(history, self.call, self.log, [cause for cause in finding.causes if not cause.is_repaired], search, trial=trial)
+
+    def _with_trigger(self, history: History, finding: Finding, daemon: str) -> History:
+        """Put the user's transaction before the change that a daemon has made in response. The daemon would repeat an undone change."""
+        timeline = self.log.timeline
+        suspects = Suspects(timeline, self.words[:2], finding.before.answer)
+        trigger = None if finding.position is None else trigger_of(timeline, finding.position, suspects)
+        if trigger is None:
+            return replace(history, advice=(f"{daemon} has made this change; {ORIGINS[daemon]}",))
+        note = f"{daemon} made the second change just after the first, the latest one near the path; no copy can show that they are related"
+        causes = (transaction_of(trigger.commit, edit_lines(trigger.difference)), *history.causes)
+        history = replace(history, causes=causes, notes=(note, *history.notes))
+        return with_untested_fix(history, self.call, self.log, trigger)
+
+    def leaves_zone(self, now: Outcome) -> bool:
+        """Whether an end of the traffic may be in another availability zone, so that a *yes* holds only for a part of its path."""
+        is_outside = now.answer is not None and any(hop.kind == "outside" for hop in now.answer.way) and INTERNET.key not in self.words[:2]
+        rows = self.log.timeline.present.values()
+        return is_outside and any(isinstance(row, nb.LogicalSwitchPort) and row.type == "remote" for row in rows)
+
+    def rerouted(self, logical: Search) -> History:
+        """The history of traffic that passes as far as this zone shows: the latest transaction that changed how it passes."""
+        search = Search(logical.timeline, lambda rows: unless_same_path(logical.test(rows), logical.now), self.words[:2])
+        finding = search.find(None) if logical.now.grade >= Grade.PARTLY else None
+        if finding is None:
+            return self.history(search, "passes", f"{IN_ZONE}, and no tested state has another path; search the other zone too")
+        cause = finding.causes[0]
+        history = self.history(search, "rerouted", f"{IN_ZONE}; this is the latest change of its path, or of a row on which it depends")
+        history = replace(history, causes=(transaction_of(cause.commit, edit_lines(cause.difference)),), before=_headline(finding.before))
+        daemon = daemon_of(cause)
+        return self._with_trigger(history, finding, daemon) if daemon else with_untested_fix(history, self.call, self.log, cause)
 
     def not_found(self, search: Search) -> History:
         states = search.timeline.end + 1
@@ -130,7 +167,7 @@ class _Inquiry:
 
     def live(self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, Sessions] | None:
         """The present outcome with the hosts, and their sessions; None if the hosts are not examined."""
-        call = self.call
+        call, self._interfaces = self.call, interfaces
         if "no-hosts" in call.options:
             return None
         try:
@@ -172,20 +209,20 @@ def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[st
 def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, History]:
     """The present outcome, and its history. The logical network is searched first, because the log has no states of the hosts."""
     log, live = inquiry.log, inquiry.live(interfaces, amend)
-    if live and live[0].grade is Grade.YES:
+    if live and live[0].grade is Grade.YES and not inquiry.leaves_zone(live[0]):
         return live[0], History(log.file, log.begins_ms, log.timeline.end, 1, "passes", notes=(PASSES, *log.notes))
     search, trial = inquiry.search()
     now = live[0] if live else search.now
     if now.sentence == ONE_PACKET:
         raise Unclear(ONE_PACKET)
     if now.grade is Grade.YES:
-        return now, inquiry.history(search, "passes", PASSES)
+        return now, inquiry.rerouted(search) if inquiry.leaves_zone(now) else inquiry.history(search, "passes", PASSES)
     if finding := search.find(inquiry.backup):
         return now, inquiry.found(search, trial, finding, now)
     if all(outcome.answer is None for outcome in (now, *search.outcomes.values())):
         since = f" since {time_of(log.begins_ms)}" if log.begins_ms else ""
         raise Unclear(f"{now.sentence} (the same in all tested states{since}; --backup=FILE looks further back)")
-    return now, inquiry.on_hosts(search, *live) if live and now.differs(search.now) else inquiry.not_found(search)
+    return now, inquiry.on_hosts(search, *live) if live else inquiry.not_found(search)
 
 
 def _headline(outcome: Outcome) -> str:

@@ -44,7 +44,9 @@ class History(Value, frozen=True):
     tested: int
     """The number of the log's states that were tested. It has one more than it has transactions."""
     result: str
-    """`found`; `passes` now; `depends on hosts` if the northbound database allows the traffic; or `not found`."""
+    """`found`; `passes` now; `rerouted` if it passes as far as this zone shows, but in another way than before; `depends on hosts` if the
+    northbound database allows the traffic; or `not found`.
+    """
     causes: tuple[Transaction, ...] = ()
     """The first one broke the connection. Any others keep it broken without the first."""
     before: str = ""

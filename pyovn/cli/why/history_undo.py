@@ -54,6 +54,15 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
     return _with_side_effects(replace(history, remedy=(line,), effect=effect), call, trial)
 
 
+def with_untested_fix(history: History, call: QuestionRun, log: Log, cause: Cause) -> History:
+    """Add the advice to undo a transaction whose effect no copy can show."""
+    if owners := _owners([cause]):
+        return replace(history, owner=tuple(owners), advice=(next(iter(owners.values())).advice([]),))
+    if cause.commit is None or not cause.commit.name:
+        return replace(history, advice=(BY_HAND,))
+    return replace(history, advice=(f"if the traffic has failed since then, try `{_command(call, log, [cause.commit.name])}`",))
+
+
 def _short_of_yes(after: Outcome) -> str:
     return (
         f"in a test copy, {after.sentence}" if after.grade is Grade.PARTLY else f"in a test copy, the answer is unknown: {after.sentence}"

@@ -59,7 +59,7 @@ class Search:
     """The search for the cause of the present outcome. `test` gives the outcome of any state."""
 
     def __init__(self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str]) -> None:
-        self.timeline, self._test = timeline, test
+        self.timeline, self.test = timeline, test
         self.now = test(timeline.present)
         self.outcomes = {timeline.end: self.now}
         """The tested states, by position."""
@@ -80,7 +80,7 @@ class Search:
                 break
         if self._bisect() >= 0:
             return self._in_log()
-        saved = self._test(backup) if backup is not None else self.now
+        saved = self.test(backup) if backup is not None else self.now
         best = max(outcome.grade for outcome in self.outcomes.values())
         if max(best, saved.grade) <= self.now.grade:
             return None
@@ -111,11 +111,11 @@ class Search:
 
     def _passes_at(self, position: int) -> bool:
         if position not in self.outcomes:
-            self.outcomes[position] = self._test(self.timeline.rows(position))
+            self.outcomes[position] = self.test(self.timeline.rows(position))
         return self.outcomes[position].grade >= self.wanted
 
     def _passes(self, rows: Rows) -> bool:
-        return self._test(rows).grade >= self.wanted
+        return self.test(rows).grade >= self.wanted
 
     def _passes_before_any(self, causes: list[Cause]) -> bool:
         """Whether the traffic passed just before one of these commits, in a period that the sample has missed."""
@@ -158,7 +158,7 @@ class Search:
         rest = _without(edits, harmful)
 
         def breaks(some: list[Edit]) -> bool:
-            return Grade.INVALID < self._test(reverted(newer, older, _without(rest, some))).grade < self.wanted
+            return Grade.INVALID < self.test(reverted(newer, older, _without(rest, some))).grade < self.wanted
 
         needed, are_fewest = smallest(rest, breaks) if rest and not breaks([]) else ([], True)
         return Difference(older, newer, [*harmful, *needed], is_smallest and are_fewest)

@@ -6,16 +6,21 @@ from collections.abc import Callable, Mapping
 from enum import IntEnum
 from typing import NamedTuple
 
+from pyovn.catalogue.placement import GATEWAYS
+from pyovn.catalogue.reports import decode
 from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.history.rows import Rows
 from pyovn.diagnostics.history.timeline import changes_between
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.policy.preview import Preview
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
 
 
 class Grade(IntEnum):
@@ -46,9 +51,22 @@ def outcome_of(ask: Callable[[], Answer]) -> Outcome:
         answer = ask()
     except Unclear as unclear:
         return Outcome(Grade.NO, str(unclear))
-    is_partial = answer.always is False or any(note.startswith("by IPv") for note in answer.notes)
+    is_partial = answer.always is not True or any(note.startswith("by IPv") for note in answer.notes)
     grade = Grade.PARTLY if answer.verdict is Verdict.YES and is_partial else Grade[answer.verdict.name]
     return Outcome(grade, answer.sentence, answer)
+
+
+def unless_same_path(outcome: Outcome, present: Outcome) -> Outcome:
+    """The outcome for a search in which only a state counts as better whose traffic passes in another way than at present."""
+    if outcome.answer is None or present.answer is None or outcome.grade < Grade.PARTLY:
+        return outcome._replace(grade=min(outcome.grade, Grade.UNCONFIRMED))
+    old, new = ((each.way, each.back, each.depends) for each in (outcome.answer, present.answer))
+    return outcome._replace(grade=Grade.UNCONFIRMED if old == new else Grade.YES)
+
+
+def _conditions(port: sb.PortBinding) -> tuple[object, ...]:
+    """The values by which a host decides whether to bind a port for which it has an interface."""
+    return PortOptions.requested_chassis(port.options), port.options.get(InterfaceIds.iface_id_ver), port.tag
 
 
 class Trial:
@@ -60,6 +78,7 @@ class Trial:
         """
         self.preview, self._rows, self._ask, self._holders = preview, rows, ask, holders
         self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
+        self._refused = self._refused_ports()
         self._preferred = {name: host for name, (_, host) in self._gateways().items()}
 
     def outcome(self, rows: Rows) -> Outcome:
@@ -82,7 +101,7 @@ class Trial:
         database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
         self._rows, preview.rows = rows, changes
         preview.transact([])
-        if updates := [*self._lost_bindings(), *self._moved_gateways(), *self._logged_sessions()]:
+        if updates := [*self._lost_bindings(), *self._claims(), *self._moved_gateways(), *self._logged_sessions()]:
             preview.stores[1].transact(updates)
             preview.transact([])
 
@@ -91,7 +110,7 @@ class Trial:
         updates = []
         for name, was in self._bound.items():
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
-                if row.chassis is None and row.type != "chassisredirect":
+                if row.chassis is None and row.type not in GATEWAYS:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": was.chassis, "up": was.up}))
         for name, holder in self._holders.items():
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
@@ -99,12 +118,42 @@ class Trial:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"virtual_parent": holder}))
         return updates
 
+    def _refused_ports(self) -> dict[str, tuple[sb.PortBinding, sb.Chassis]]:
+        """The unbound ports whose host is known, because it reports their interface, or has their parent."""
+        southbound = self.preview.stores[1]
+        hosts: dict[str | None, sb.Chassis] = {row.uuid: row for row in southbound.rows(sb.Chassis).values()}
+        places: dict[str, str | None] = {}
+        for host in southbound.rows(sb.ChassisPrivate).values():
+            places |= {report.subject: host.chassis for report in decode(host.external_ids)}
+        found = {}
+        for row in southbound.rows(sb.PortBinding).values():
+            parent = self._bound.get(row.parent_port or "")
+            place = parent.chassis if parent else places.get(f"port:{row.logical_port}")
+            if not row.chassis and place in hosts:
+                found[row.logical_port] = row, hosts[place]
+        return found
+
+    def _claims(self) -> list[Update]:
+        """Bind each refused port to its host in the states that set other conditions for it, and release it in all others."""
+        updates = []
+        for name, (now, host) in self._refused.items():
+            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+                wanted = listed(PortOptions.requested_chassis(row.options))
+                is_allowed = not wanted or host.name in wanted or host.hostname in wanted
+                chassis = host.uuid if is_allowed and _conditions(row) != _conditions(now) else None
+                if chassis != row.chassis:
+                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": chassis is not None}))
+        return updates
+
     def _gateways(self) -> dict[str, tuple[sb.PortBinding, str | None]]:
-        """Each distributed gateway port by name, with the registered chassis that has the highest priority for it."""
+        """Each port of a gateway by name, with the registered chassis that has the highest priority for it."""
         southbound, found = self.preview.stores[1], dict[str, tuple[sb.PortBinding, str | None]]()
         groups, members = southbound.rows(sb.HAChassisGroup), southbound.rows(sb.HAChassis)
+        hosts = {row.name: row.uuid for row in southbound.rows(sb.Chassis).values()}
         for row in southbound.rows(sb.PortBinding).values():
-            if row.type == "chassisredirect":
+            if row.type == "l3gateway":
+                found[row.logical_port] = row, hosts.get(PortOptions.l3gateway_chassis(row.options))
+            elif row.type == "chassisredirect":
                 group = groups.get(row.ha_chassis_group) if row.ha_chassis_group else None
                 registered = [members[uuid] for uuid in group.ha_chassis if members[uuid].chassis] if group else []
                 found[row.logical_port] = row, max(registered, key=lambda each: each.priority).chassis if registered else None

@@ -398,11 +398,26 @@ def test_fault_of_a_host_is_not_blamed_on_a_transaction(net):
 
 
 @pytest.mark.long
-def test_change_that_unbinds_a_port_is_the_first_suspect(net):
-    type_in(net, "lsp-set-options vm2 requested-chassis=node7\nls-add other")
+@pytest.mark.parametrize("option", ["requested-chassis=node7", "requested-chassis=node1", "iface-id-ver=new"])
+def test_change_that_unbinds_a_port_is_found_if_its_host_reports_the_interface(net, option):
+    type_in(net, f"lsp-set-options vm2 {option}\nls-add other")
+    history = in_lab(net, options="--no-preview vm1 vm2")
+    assert rows(history) == [f"~ Logical_Switch_Port vm2  options+={{{option}}}, in Logical_Switch db"] and history["remedy"]
+
+
+@pytest.mark.long
+def test_change_that_unbinds_a_port_is_the_first_suspect_if_no_host_reports_the_interface(net):
+    type_in(net, "lsp-set-options vm2 requested-chassis=node7\nls-add other\nnode2# ovs-vsctl remove Interface vm2 external_ids iface-id")
     history = in_lab(net, options="vm1 vm2")
     assert history["result"] == "depends on hosts"
     assert history["suspects"][0]["changes"] == ["~ Logical_Switch_Port vm2  options+={requested-chassis=node7}, in Logical_Switch db"]
+
+
+@pytest.mark.long
+def test_move_of_a_gateway_router_to_an_absent_host_is_found(net):
+    type_in(net, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
+    type_in(net, "set Logical_Router r1 options:chassis=node7")
+    assert "node7" in in_lab(net, options="--no-preview vm1 internet")["causes"][0]["comment"]
 
 
 @pytest.mark.long
@@ -410,3 +425,10 @@ def test_host_without_the_file_is_told_where_to_get_it(net):
     net.must("node1", "ovn-nbctl set-connection ptcp:6641")
     outcome = net.sh("node2", "pyovn why --history --nb=tcp:192.168.0.1:6641 vm1 vm2")
     assert outcome.status == 2 and "copy that file from there and name it by --history=FILE" in outcome.err
+
+
+@pytest.mark.long
+def test_earlier_states_are_compared_with_the_mac_address_of_a_local_interface(net):
+    net.must("node1", "ovs-vsctl set Interface vm1 'external_ids:attached-mac=\"02:00:00:00:01:02\"'")
+    type_in(net, "lsp-set-addresses vm1 '02:00:00:00:01:42 10.0.1.2'")
+    assert "01:42" in in_lab(net, options="--no-preview vm1 vm2")["causes"][0]["comment"]
