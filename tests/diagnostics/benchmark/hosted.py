@@ -67,6 +67,8 @@ class HostedWires(Wires):
 
     def __init__(self, lab, machines, subnets, uplink) -> None:
         super().__init__(lab, Plan(None, machines=machines))
+        self._listed = {parse_mac(words[0]): words[1:] for row in lab.rows(nb.LogicalSwitchPort) for words in map(str.split, row.addresses)}
+        """The addresses of each VM's port. A VM with a virtual address has them too."""
         self._subnets, self._uplink = subnets, uplink
         self._monitor = parse_mac(lab.rows(nb.NBGlobal)[0].options.get("svc_monitor_mac", ""))
         self._to_wire = lab.lans[uplink.network].plug(("outside", "eth0"), self._from_wire)
@@ -93,7 +95,8 @@ class HostedWires(Wires):
         return Machine(machine.name, "", 0, machine.mac, own, 0) if machine is OUTSIDE else machine
 
     def _accepts(self, machine, flow):
-        return flow[slot.ETH_TYPE] != ETH_ARP and flow[slot.TP_DST] != BFD_PORT and flow[slot.NW_DST] == machine.v4
+        is_own = flow[slot.NW_DST] == machine.v4 or str(ip_address(flow[slot.NW_DST])) in self._listed.get(machine.mac, ())
+        return flow[slot.ETH_TYPE] != ETH_ARP and flow[slot.TP_DST] != BFD_PORT and is_own
 
     def _hops(self, sender, target):
         subnet = ip_interface(self._uplink.address) if sender is OUTSIDE else self._subnets[sender.name]

@@ -22,6 +22,8 @@ _BUILT_IN_FAULTS = re.compile(r"lsp-set-enabled m|enabled=false|\bchecked\b|--id
 """The commands by which a random cloud gets a fault on purpose."""
 _DISTRIBUTED = re.compile(r"(lr-nat-add \S+ dnat_and_snat \S+ \S+) m\S+ \S+")
 """A distributed floating IP, which does not work behind a centralized router port."""
+_ECMP_WITH_PORT = re.compile(r"(nexthops=\S+,.*) output_port=@out")
+"""A policy with several next hops and an output port, which ovn-northd ignores."""
 
 
 def build(seed: int) -> Site:
@@ -46,6 +48,7 @@ def _repair(cloud) -> None:
         for command in cloud.commands
         if not (_BUILT_IN_FAULTS.search(command) or command.startswith(on_vlans) or (has_bfd and "@route" in command))
     ]
+    cloud.commands[:] = [_ECMP_WITH_PORT.sub(r"\1", command) for command in cloud.commands]
     if any("reside-on-redirect-chassis=true" in command for command in cloud.commands):
         cloud.commands[:] = [_DISTRIBUTED.sub(r"\1", command) for command in cloud.commands]
     for host, settings in cloud.settings.items():

@@ -1,12 +1,14 @@
 """A small sample of the benchmark: no verdict is wrong, no fix does harm, and most causes are found."""
 
+import json
 from collections import Counter
 
 import pytest
 
+from pyovn.schemas import nb
 from tests.diagnostics.benchmark import sites, tools
 from tests.diagnostics.benchmark.score import marks
-from tests.diagnostics.benchmark.site import Probe
+from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe
 from tests.diagnostics.benchmark.trial import Trial
 from tests.diagnostics.test_catalogue import lab_with, pings
 from tests.diagnostics.test_harmless_fixes import why
@@ -52,3 +54,58 @@ def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_
 def test_wrong_static_mac_binding_of_the_physical_router_is_noticed():
     lab = lab_with("static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding")
     assert pings(lab, "1.1.1.1") == why(lab, "vm1 internet")["reached"]
+
+
+def history_of(site, question, host="node1"):
+    return json.loads(site.lab.sh(host, f"pyovn why --json --history --no-preview {question}").out)["history"]
+
+
+def test_history_names_the_change_that_has_taken_bfd_down_but_none_for_a_fault_of_a_host():
+    site = sites.build(3)
+    lab, (session,) = site.lab, (row for row in site.lab.rows(nb.BFD) if row.logical_port == "branch-backbone")
+    lab.must("node1", f"ovn-nbctl set BFD {session.uuid} dst_ip=172.20.0.99")
+    site.settle(8)
+    change, reaction = history_of(site, "web1 10.0.3.10 tcp/22")["causes"]
+    assert "172.20.0.99" in change["comment"] and "status=down" in reaction["changes"][0]
+    lab.must("node1", f"pyovn undo {change['name']}")
+    site.settle(20)
+    lab.lans["backbone"].ends.clear()
+    site.settle(8)
+    history = history_of(site, "web1 10.0.3.10 tcp/22")
+    assert not any(cause["comment"] for cause in history["causes"]) and "BFD peer" in history["advice"][0]
+
+
+def test_history_names_the_change_after_which_ovn_ic_has_removed_a_route():
+    site = sites.build(2141)
+    site.lab.must("node1", "ovn-nbctl set NB_Global . options:ic-route-learn=false")
+    site.settle(1)
+    history = history_of(site, f"--outside={OUTSIDE_FILE} m3-11@10.0.3.11 10.0.4.12")
+    assert "ic-route-learn=false" in history["causes"][0]["comment"] and not history["remedy"]
+
+
+def test_history_names_the_change_of_a_path_that_ends_in_another_zone():
+    site = sites.build(2317)
+    (rule,) = (row for row in site.rows("node1")["NAT"].values() if row.external_ip == "203.0.113.102")
+    site.lab.must("node1", f"ovn-nbctl --wait=sb set NAT {rule.uuid} logical_ip=10.0.2.10")
+    history = history_of(site, "m1-10@10.0.1.10 203.0.113.102")
+    assert history["result"] == "rerouted" and rule.uuid in history["causes"][0]["comment"] and not history["remedy"]
+
+
+def test_history_uses_the_hosts_if_no_state_passes_without_them():
+    site = sites.build(2313)
+    site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Switch_Port s9-r3 options")
+    assert "s9-r3" in history_of(site, f"--outside={OUTSIDE_FILE} m3-10 203.0.113.101 udp/53")["causes"][0]["comment"]
+
+
+@pytest.mark.parametrize("seed", [2139, 2305, 2330], ids=["virtual address", "shared MAC address", "policy"])
+def test_unchanged_network_has_no_alarm_and_no_wrong_verdict(seed):
+    unchanged = Trial(sites.build(seed), seed).prepare()
+    assert not unchanged["alarms"] and not unchanged["wrong"]
+
+
+def test_router_on_another_switch_of_a_complete_segment_is_not_taken_for_the_physical_router():
+    site = sites.build(2334)
+    probe = Probe(site.wires.machines["m2-10"], None, "203.0.113.13", "icmp")
+    assert site.works(probe) and tools.why(site, probe, on_hosts=False)["verdict"] == "yes"
+    site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Router_Port r3-s9 ha_chassis_group")
+    assert not site.works(probe) and "r3-s9 has no gateway chassis" in tools.why(site, probe, on_hosts=False)["sentence"]
