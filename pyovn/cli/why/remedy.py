@@ -93,6 +93,7 @@ def tried(
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if on_hosts and not (hosted := ask(True)).reached:
         is_unbound = hosted.row is not None and (hosted.row.table, hosted.row.column) == ("Logical_Switch_Port", "name")
+        is_unbound |= hosted.row is not None and hosted.row.table == "Interface" and not original.way
         reason = "only a real host can bind the port" if is_unbound else f"with the hosts as they are now, {hosted.sentence}"
         effect = f"not verified; the logical network of a test copy allows the traffic, but {reason}"
     if is_of_hosts:
@@ -134,7 +135,7 @@ def _with_other_traffic(
     changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
     if max_steps and len(servers) > MAX_SERVERS:
         changes = replace(changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"))
-    others = [each for each in changes.reachability if not _is_asked(each, original, after)]
+    others = [each for each in changes.reachability if not _is_asked(each, original, after) and not _is_of_unused_name(each, preview)]
     opens, closes, is_harmful = side_effects(preview.networks()[1], others, max_names)
     ports = set(original.ports_briefly)
     for line in (each.line for each in others):
@@ -182,3 +183,13 @@ def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     targets = {before.destination, after.destination.rpartition("@")[2], *(hop.outport for hop in passed[-1:])}
     is_pair = senders & {*line.senders, *line.senders_briefly} and targets & {*line.targets, *line.targets_briefly}
     return change.change == "gained" and line.pairs == 1 and bool(is_pair) and line.traffic == before.traffic
+
+
+def _is_of_unused_name(change: TrafficChange, preview: Preview) -> bool:
+    """Whether a change is only that of a port which no host has bound, and whose name the fix removes."""
+    before, after = preview.networks()
+    for names in (change.line.senders, change.line.targets):
+        ports = [before.port(name) for name in names]
+        if ports and all(port and not port.kind and not port.chassis and not after.port(port.name) for port in ports):
+            return True
+    return False

@@ -13,7 +13,8 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
+from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.explain.answer import about_deleted_port, decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.network.errors import Unclear
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 SERVICES = ("dhcp", "dns", "metadata")
 SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
+CHECK_HOSTS = "if the traffic fails, run `pyovn doctor --probe` on each host of the path, and start any host that is down"
 
 
 class Reply(NamedTuple):
@@ -81,6 +83,15 @@ def answer_to(
     return decision
 
 
+def _without_port(network: ReadNetwork, words: Sequence[str], interfaces: Sequence[vswitch.Interface]) -> Answer | None:
+    """The answer if one end of a question about one packet is a VM of this host whose port does not exist."""
+    traffic = traffic_of(words[2:] or ["icmp"])
+    if not interfaces or not is_one_kind(traffic):
+        return None
+    start, goal = (End(word, word, None, ()) for word in words[:2])
+    return about_deleted_port(Question(network, start, goal, kind_of(traffic[0]), interfaces=interfaces))
+
+
 def _tested(
     decision: Answer,
     preview: Preview,
@@ -115,8 +126,8 @@ def reply_for(
     last_resort: str = SEARCH_HISTORY,
 ) -> Reply:
     found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
-    if found.verdict is Verdict.NO and not (found.remedy or found.advice):
-        found = replace(found, advice=(last_resort,))
+    if found.verdict is not Verdict.YES and not (found.remedy or found.advice):
+        found = replace(found, advice=(CHECK_HOSTS if found.reached else last_resort,))
     return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
 
 
@@ -138,7 +149,7 @@ def about_pair(
         return reply_for(network, found, options, amend)
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
-    decision = answer_to(network, words, options, interfaces, may_use_twin=copy is not None)
+    decision = answer_to(network, words, options, interfaces, may_use_twin=copy is not None) or _without_port(network, words, interfaces)
     if decision is None or decision.awaits_twin:
         return None
     untested = reply(decision)

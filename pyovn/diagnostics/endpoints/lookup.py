@@ -313,4 +313,6 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     if any(row.type == "remote" for row in rows):
         advice += " " if near else ". "
         advice += "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
+    if "@" in text or not near:
+        advice += f"{'' if advice.endswith('?') else '.'} If the port was deleted or renamed, ask on the host of its VM"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

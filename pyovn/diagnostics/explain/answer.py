@@ -10,6 +10,7 @@ from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.database.fetch import Fetch
+from pyovn.diagnostics.endpoints.groups import is_name
 from pyovn.diagnostics.endpoints.lookup import (
     End,
     check_compiled,
@@ -21,6 +22,7 @@ from pyovn.diagnostics.endpoints.lookup import (
     unknown_name,
 )
 from pyovn.diagnostics.endpoints.translations import aliases, as_target, is_inside_address
+from pyovn.diagnostics.explain.causes.deleted_ports import deleted_port, orphaned_interface
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
@@ -87,6 +89,16 @@ def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
 def is_one_kind(traffic: tuple[Box, ...]) -> bool:
     """Whether this is one protocol and one port."""
     return len(traffic) == 1 and all(traffic[0][at] > 0 and traffic[0][at].bit_count() == 1 for at in (PROTOCOL, PORT))
+
+
+def about_deleted_port(question: Question) -> Answer | None:
+    """The answer if an end names no port, but a local interface has that name as its `iface-id`. The ends have only their names."""
+    for end in (question.start, question.goal):
+        name, _, address = end.name.partition("@")
+        if orphaned_interface(question, name) and not is_name(question.network, name):
+            found = Answer(question.start.name, question.goal.name, str(question.traffic), "")
+            return with_safe_fix(question, judged(found, [deleted_port(question, name, plain_address(address))]))
+    return None
 
 
 def decide(question: Question) -> Answer:

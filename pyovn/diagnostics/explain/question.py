@@ -122,6 +122,13 @@ class Question(Value, frozen=True):
         return name in self.goal.addresses and not (is_private(name) and self.is_from_internet)
 
     @property
+    def is_for_bare_address(self) -> bool:
+        """Whether the target is an address that neither a port nor a stated machine has."""
+        if self.goal.port or self.goal.key == INTERNET.key or not self.goal.addresses:
+            return False
+        return all(machine.address not in self.goal.addresses for machine in self.network.outside.machine)
+
+    @property
     def legs(self) -> list[Leg]:
         """The traces of the request and the reply."""
         return [leg for leg in (self.there, self.back) if leg]

@@ -330,7 +330,7 @@ MISTAKES = (
         "floating address of nobody",
         "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.77",
         "172.16.0.2 is translated to 10.0.1.77, which no port has",
-        "ovn-nbctl lr-nat-del r1 dnat_and_snat 172.16.0.2",
+        "ovn-nbctl set NAT UUID logical_ip=IP",
         question="172.16.0.254 172.16.0.2",
         works="",
     ),
@@ -515,7 +515,7 @@ MISTAKES = (
         "allowing ACL that does not parse",
         "acl-add db to-lport 5 ip drop -- acl-add db to-lport 6 'icmp4.tpye == 8' allow",
         "ACL to-lport 5 of switch db drops it, and the ACL 6 that may be meant to allow it does not parse: icmp4.tpye == 8",
-        "ovn-nbctl set ACL UUID match=MATCH",
+        """ovn-nbctl set ACL UUID 'match="icmp4.type == 8"'""",
         works="",
     ),
     Mistake(

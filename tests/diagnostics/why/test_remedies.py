@@ -10,6 +10,7 @@ import pytest
 from pyovn.cli.client import CommandError
 from pyovn.cli.why import remedy
 from pyovn.diagnostics.endpoints.lookup import INTERNET
+from pyovn.diagnostics.explain.causes.permissions import PUBLIC
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.sampled(step=12)
@@ -144,13 +145,14 @@ lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2
         ("lr-policy-add r1 5 tcp drop", "internet {} tcp/80"),
     ],
 )
-def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(net, mistake, question, address):
+def test_fix_for_the_internet_has_all_its_servers_or_a_placeholder_for_its_senders(net, mistake, question, address):
     type_in(net, DUAL_STACK + mistake)
     found = asked(net, question.format(address))
     commands = found["remedy"]
-    assert commands and all("CIDR" in command for command in commands), found
+    servers = [] if question.startswith("internet") else [f".dst {condition}" for condition in PUBLIC.values()]
+    assert commands and all(any(words in command for words in (".src == CIDR", *(servers or ["CIDR"]))) for command in commands), found
     assert not any(sample in command for sample in INTERNET.addresses for command in commands)
-    assert any("CIDR" in note for note in found["notes"])
+    assert any("CIDR" in note for note in found["notes"]) == any("CIDR" in command for command in commands)
 
 
 @pytest.mark.long
@@ -186,7 +188,7 @@ def test_stateless_fix_for_udp_lists_the_packets_that_the_server_may_now_send(ne
 def test_replies_from_the_internet_get_a_stateful_rule(net, ordinary_only):
     type_in(net, """acl-add db to-lport 5 'outport == "vm2" && ip' drop""")
     [fix] = asked(net, "vm2 internet tcp/80")["remedy"]
-    assert fix.endswith("ip4.dst == CIDR && tcp.dst == 80' allow-related")
+    assert fix.endswith("ip4.dst != {10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16} && tcp.dst == 80' allow-related")
 
 
 @pytest.mark.parametrize(

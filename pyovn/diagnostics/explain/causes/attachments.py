@@ -12,29 +12,18 @@ from pyovn.diagnostics.clouds.needs import Connect
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
-from pyovn.diagnostics.explain.causes.router_ports import (
-    covers,
-    dangling,
-    disabled_router,
-    free_ports,
-    mac_for,
-    peer_of,
-    sides_of,
-    subnet_of,
-    unlinked,
-    without_subnet,
-)
+from pyovn.diagnostics.explain.causes.new_links import mac_for, new_localnet
+from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, unlinked, without_subnet
+from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, is_uplink, peer_of, sides_of, subnet_of
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.reach.values import INPORT
-from pyovn.schemas import nb, sb
+from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
@@ -51,10 +40,14 @@ def cut_off(question: Question, leg: Leg) -> Evidence | None:
     port, address = question.receiver(leg), leg.seen_destination
     if port is None or (wanted := parse_address(address)) is None:
         return None
-    if any(gateway.covers(wanted) for gateway in external_gateways(question.network, port.datapath)):
+    is_linked = all((row := peer_of(question, side)) and row.networks for side in sides_of(question, port.datapath))
+    if is_linked and any(gateway.covers(wanted) for gateway in external_gateways(question.network, port.datapath)):
         return None
-    routers = (own for _, own in question.network.routers(port.datapath) if own.ipv6 == wanted.ipv6)
-    return None if any(own.covers(wanted) or not own.has_subnet for own in routers) else without_router(question, port, address)
+    for _, own in question.network.routers(port.datapath):
+        # A host address of another subnet serves all VMs of the switch through routes.
+        if own.covers(wanted) or (own.ipv6 == wanted.ipv6 and not own.has_subnet and not is_within(str(own), str(subnet_of(address)))):
+            return None
+    return without_router(question, port, address)
 
 
 def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
@@ -149,23 +142,12 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     if _faulty(question, switch, SwitchPortOptions.network_name):
         return True
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
-    peers, taken = [question.network.peer(port) for port in others], {str(own.ip) for _, own in question.routers(switch)}
-    return not switch.is_router and bool(peers) and all(peer and _is_uplink(question, peer, taken) for peer in peers)
+    rows, taken = _router_ports(question, others), {str(own.ip) for _, own in question.routers(switch)}
+    return not switch.is_router and 0 < len(rows) == len(others) and all(is_uplink(question, row, taken) for row in rows)
 
 
-def _is_uplink(question: Question, port: LogicalPort, taken: set[str]) -> bool:
-    """Whether a router port's subnet has the external address of a NAT rule, or a gateway's default route leaves by it to a next hop
-    that is not `taken` by a router. A link-local next hop counts only with `output_port`.
-    """
-    router = question.network.datapath(port.datapath)
-    outer = [rule.external_ip for rule in nat_rules(question, router)]
-    for route in static_routes(question, router):
-        if has_gateway(port) and route.ip_prefix.endswith("/0") and route.nexthop not in taken:
-            if route.output_port == port.name:
-                return True
-            outer.append(route.nexthop)
-    row = question.northbound.named(nb.LogicalRouterPort, port.name)
-    return row is not None and any(is_within(address, subnet) for address in outer for subnet in row.networks)
+def _router_ports(question: Question, sides: list[LogicalPort]) -> list[nb.LogicalRouterPort]:
+    return question.northbound.among(nb.LogicalRouterPort, "name", [peer.name for peer in map(question.network.peer, sides) if peer])
 
 
 def without_localnet(question: Question, switch: Datapath) -> Evidence:
@@ -176,5 +158,6 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
-    mapped = {network for each in question.southbound.where(sb.Chassis) for network in bridge_mappings(each)}
-    return missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), question.record(switch), mapped)
+    record, ports = question.record(switch), _router_ports(question, question.network.ports(switch.uuid))
+    cause = missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), record, ())
+    return replace(cause, remedy=(nbctl(*new_localnet(question, record, called(switch), ports)),))

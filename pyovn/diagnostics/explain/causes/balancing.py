@@ -20,7 +20,9 @@ from pyovn.diagnostics.explain.causes.route_commands import destination_of
 from pyovn.diagnostics.explain.external_router import RoutedBack, routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import address_of, is_private
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
+from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
@@ -138,17 +140,57 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
         if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
             sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
             yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
-        elif not any(back) and not (cause.row and cause.row.table == "Load_Balancer" and _is_lost_before(question, leg)):
+        elif not any(back) and not _is_lost_before(question, leg, cause):
             yield cause
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         yield from _unserved(question, leg, rows)
 
 
-def _is_lost_before(question: Question, leg: Leg) -> bool:
-    """Whether a packet is dropped on its way to a router that has its VIP."""
-    routers = [each for each in translating(question.network, leg.destination) if question.network.datapath(each).is_router]
-    return leg.resolved and not leg.departed and bool(routers) and {step.datapath.uuid for step in leg.tables}.isdisjoint(routers)
+def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
+    """Whether a packet is dropped on its way to a router that has its VIP. If the `cause` is that a switch lacks the load balancer, the
+    VIP must be in a subnet of that router, and not of the sender's own.
+    """
+    network, visited = question.network, {step.datapath.uuid for step in leg.tables}
+    routers = [each for each in translating(network, leg.destination) if network.datapath(each).is_router]
+    if not leg.resolved or leg.departed or not routers or not visited.isdisjoint(routers):
+        return False
+    return bool(cause.row and cause.row.table == "Load_Balancer") or not set(_routers_around(question)).isdisjoint(routers)
+
+
+def _routers_around(question: Question) -> list[str]:
+    """The routers that have the destination in one of their subnets."""
+    wanted = address_of(question.goal.addresses[0])
+    ports = (question.network.port(name) for name, own in router_addresses(question.network) if own.covers(wanted))
+    return list(dict.fromkeys(port.datapath for port in ports if port))
+
+
+def emptied_balancers(question: Question) -> Iterator[Evidence]:
+    """The faults of the load balancers without any VIP that are on a request's path, or on a router of its destination's subnet. The
+    backends are known if several others have the same ones for that L4 port, as the NodePorts of different nodes do.
+    """
+    network, goal, traffic = question.network, question.goal, question.traffic
+    if not question.is_for_bare_address or not traffic.port or question.there is None:
+        return
+    rows = [row for row in question.northbound.where(nb.LoadBalancer) if _protocol(row) == traffic.protocol]
+    empty = [row for row in rows if not row.vips]
+    if not empty or any(str(traffic) in _services(question, row) for row in rows):
+        return
+    if not is_private(goal.addresses[0]) and not _routers_around(question):
+        return
+    near = {*(step.datapath.uuid for step in question.there.tables), *_routers_around(question)}
+    address = goal.addresses[0]
+    vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
+    own = {str(each) for _, each in router_addresses(network)}
+    alike = [
+        backends for row in rows for key, backends in row.vips.items() if key.endswith(f":{traffic.port}") and without_port(key) in own
+    ]
+    backends = alike[0] if address in own and len(alike) > 1 and len(set(alike)) == 1 else "IP:PORT"
+    for row in empty:
+        if any(row.uuid in balancers_of(network, each) for each in near):
+            name = question.balancer_name(row)
+            decided, remedy = Row("Load_Balancer", name, "vips", row.uuid), nbctl("lb-add", name, vip, backends)
+            yield Evidence(f"{balancer_title(question, row)} has no VIP", decided, (remedy,))
 
 
 def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -195,14 +237,17 @@ def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None
     That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
     """
     network, switch, address = question.network, question.network.datapath(leg.port.datapath), question.goal.addresses[0]
+    addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
+    backends = [port.datapath for each in addresses if each for port in owners(network, each)]
     sides = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
     routers = list(dict.fromkeys(port.datapath for port, _ in sides))
+    if backends and distances(network, switch.uuid).keys().isdisjoint(backends):
+        # Only the physical network leads from the sender to the backends, so their own router must translate the VIP.
+        routers = [each for each in _routers_around(question) if not distances(network, each).keys().isdisjoint(backends)] or routers
     if len(routers) < 2:
         return network.datapath(routers[0]) if routers else switch
     # Tenants can have the same private addresses, so the backends are the weakest sign.
     users = [each for each in translating(network, address) if row.uuid in balancers_of(network, each)]
-    addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
-    backends = [port.datapath for each in addresses if each for port in owners(network, each)]
     beside = []
     for datapaths in (users, backends):
         others = set(datapaths) - {switch.uuid}

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.lookup import owners
-from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses
+from pyovn.diagnostics.endpoints.lookup import ips_of, owners
+from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses, is_inside_address
+from pyovn.diagnostics.explain.causes.new_links import is_meant_as_uplink
 from pyovn.diagnostics.explain.causes.outside import rule_row
-from pyovn.diagnostics.explain.causes.router_ports import covers, router_of
+from pyovn.diagnostics.explain.causes.router_rows import covers, has_address, router_of, rules_of
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import address_of
 from pyovn.diagnostics.network.links import has_gateway
@@ -25,8 +26,8 @@ _ADDRESSES = slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST
 
 
 def wrong_floating_ips(question: Question) -> Iterator[Evidence]:
-    """The faults of the NAT rules for the destination of a request, unless an ACL or port security has dropped a packet."""
-    if question.goal.port or any(leg.is_refused for leg in question.legs):
+    """The faults of the NAT rules for the destination of a request."""
+    if question.goal.port:
         return
     for rule in question.northbound.among(nb.NAT, "external_ip", question.goal.addresses):
         yield from _at_other_port(question, rule)
@@ -41,7 +42,7 @@ def _corrected(rule: nb.NAT, column: str, value: str, fact: str) -> Evidence:
 
 def _at_other_port(question: Question, rule: nb.NAT) -> Iterator[Evidence]:
     named = question.northbound.row(nb.LogicalRouterPort, rule.gateway_port) if rule.gateway_port else None
-    router = router_of(question, named) if named and not covers(named, rule.external_ip) else None
+    router = question.northbound.one(nb.LogicalRouter, "nat", rule.uuid) if named and not covers(named, rule.external_ip) else None
     for port in question.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports) if router else ():
         if named and covers(port, rule.external_ip):
             yield _corrected(rule, "gateway_port", port.uuid, f"applies only at {named.name}, but that address is at {port.name}")
@@ -49,17 +50,48 @@ def _at_other_port(question: Question, rule: nb.NAT) -> Iterator[Evidence]:
 
 def _not_distributed(question: Question, rule: nb.NAT) -> Iterator[Evidence]:
     """The faults of a rule that has the columns of a distributed floating IP."""
-    names = [port.name for port in owners(question.network, rule.logical_ip)]
-    named = question.network.port(rule.logical_port or "")
+    holders, named = owners(question.network, rule.logical_ip), question.network.port(rule.logical_port or "")
+    may_hold = named is not None and named.security and may_use(named, address_of(rule.logical_ip))
     if rule.type != "dnat_and_snat":
         yield _corrected(rule, "type", "dnat_and_snat", "has an external_mac, which only dnat_and_snat uses")
-    elif (
-        len(names) == 1 and rule.logical_port != names[0] and not (named and named.security and may_use(named, address_of(rule.logical_ip)))
-    ):
-        yield _corrected(rule, "logical_port", names[0], f"names the port {rule.logical_port}, but {names[0]} has {rule.logical_ip}")
+    elif len(holders) == 1 and rule.logical_port != holders[0].name and not may_hold:
+        fact = f"names the port {rule.logical_port}, but {holders[0].name} has {rule.logical_ip}"
+        own = [each for each in ips_of(named) if (":" in each) == question.ipv6] if named else []
+        if own and _has_other_rules(question, rule, holders[0]):
+            yield _corrected(rule, "logical_ip", own[0], fact)
+        else:
+            yield _corrected(rule, "logical_port", holders[0].name, fact)
     elif named is None:
         fact = f"the {rule.type} rule for {rule.external_ip} applies on the host of {rule.logical_port}, but there is no such port"
         yield Evidence(fact, rule_row(rule, "logical_port"))
+
+
+def _has_other_rules(question: Question, rule: nb.NAT, vm: LogicalPort) -> bool:
+    """Whether a rule is hardly meant for a VM, because another floating IP names its port, or it is not on a switch of this router."""
+    network = question.network
+    routers = {row.uuid for row in question.northbound.where(nb.LogicalRouter, "nat", rule.uuid, columns="")}
+    is_beside = any(network.datapath(port.datapath).northbound in routers for port, _ in network.routers(vm.datapath))
+    return not is_beside or bool(question.northbound.where(nb.NAT, "logical_port", vm.name))
+
+
+def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
+    """The fault if no row has the destination, and the routers of its subnet have exactly one floating IP that cannot work there: it is
+    in none of its router's subnets, or is the address of another router.
+    """
+    goal, northbound = question.goal, question.northbound
+    if not question.is_for_bare_address or is_inside_address(question.network, goal) or (question.there and question.there.arrived):
+        return
+    address, found = goal.addresses[0], list[nb.NAT]()
+    ports = northbound.where(nb.LogicalRouterPort)
+    for port in (port for port in ports if covers(port, address)):
+        router = router_of(question, port) if is_meant_as_uplink(question, port) else None
+        for rule in rules_of(question, router) if router else []:
+            is_near = any(covers(each, rule.external_ip) for each in ports if router and each.uuid in router.ports)
+            is_taken = any(has_address(each, rule.external_ip) for each in ports if each is not port)
+            if rule.type != "snat" and (":" in rule.external_ip) == (":" in address) and (is_taken or not is_near):
+                found.append(rule)
+    if len(found) == 1:
+        yield _corrected(found[0], "external_ip", address, "may be meant for it, because its router cannot answer for that address")
 
 
 def centralized_floating_ips(question: Question) -> Iterator[Evidence]:

@@ -10,7 +10,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.checks.health_checks import probed_from, router_addresses
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners
-from pyovn.diagnostics.explain.causes.router_ports import mac_for
+from pyovn.diagnostics.explain.causes.new_links import mac_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import macs_in

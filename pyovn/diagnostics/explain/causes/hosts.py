@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.hosts import Host, missing_bridge, unmapped
+from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
@@ -17,22 +16,26 @@ from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.new_links import localnet_to
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
-from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, on_host
+from pyovn.diagnostics.outside.segments import joined, physical_ports
+from pyovn.diagnostics.reach.matches import actions_of
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
+from pyovn.logical.actions.fields import Load
+from pyovn.logical.actions.reader import subfield_of
+from pyovn.logical.tables import Pipeline
+from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
-
-_OUTPUT = re.compile(r'outport = "([^"]+)"; output;')
 
 
 def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -52,7 +55,7 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
     network = question.network
     takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
     # A switch outputs in the table that chooses the port, and the egress pipeline sees only the distributed port.
-    chosen = [network.port(found[1]) for table in leg.tables if (found := _OUTPUT.fullmatch(table.actions))]
+    chosen = [network.port(name) for table in leg.tables if table.stage == Stage.LS_IN_L2_LKUP for name in _chosen_ports(table)]
     for port in dict.fromkeys((*takers, *chosen, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
         if port is None or port.chassis:
             continue
@@ -68,6 +71,13 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
                 yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),))
             else:
                 yield Evidence(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
+
+
+def _chosen_ports(table: TraceStep) -> Iterator[str]:
+    """The names that the actions of an ingress table assign to `outport`."""
+    for action in actions_of(table.actions, Pipeline.INGRESS, table.number)[0]:
+        if isinstance(action, Load) and isinstance(action.value, str) and subfield_of(action.target).field.slot == OUTPORT:
+            yield action.value
 
 
 def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | None = None) -> Iterator[Evidence]:
@@ -206,13 +216,32 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
         ports = (port for ports in physical_ports(question.network).values() for port in ports)
         unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
         fault = unmapped(host, networks, all_hosts(question.network), unused)
+        lost = [name for name in unused if any(_is_one_segment(question, name, other) for other in networks)]
+        if fault and lost and len(networks) > 1:
+            fault = _lost_segment(question, localnets[0], lost[-1], fault)
         yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
+
+
+def _lost_segment(question: Question, sibling: LogicalPort, physical: str, cause: Evidence) -> Evidence:
+    """`cause` with the fix that gives a switch of several segments the localnet port for a further one, with the VLAN of a `sibling`."""
+    switch, vlan = question.network.datapath(sibling.datapath), question.network.segment(sibling)[1]
+    remedy = nbctl(*localnet_to(question, question.record(switch), called(switch), (physical, vlan)))
+    return replace(cause, row=Row("Logical_Switch", called(switch), "ports", switch.northbound), remedy=(remedy,))
 
 
 def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:
     """A bridge has an interface of its own name. Only a name that both this machine and another host use is proposed."""
     usual = {other.mappings.get(network) for other in all_hosts(question.network)}
-    return missing_bridge(host, network, [row.name for row in question.interfaces if row.name in usual])
+    cause = missing_bridge(host, network, [row.name for row in question.interfaces if row.name in usual])
+    # A bridge that serves another physical network too is right if the user has stated that both are one segment.
+    alike = [bridge for name, bridge in host.mappings.items() if name != network and _is_one_segment(question, name, network)]
+    for bridge in nearest(host.mappings[network], alike, 0.8)[:1]:
+        return replace(cause, remedy=(mapping_fix(host.title, host.mappings | {network: bridge}).line(),))
+    return cause
+
+
+def _is_one_segment(question: Question, one: str, other: str) -> bool:
+    return joined(question.network, one) == joined(question.network, other)
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:

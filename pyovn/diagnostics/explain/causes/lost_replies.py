@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -10,7 +12,7 @@ from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_o
 from pyovn.diagnostics.explain.causes.routes import nowhere_translated
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.addresses import addresses_in, is_private, is_within, parse_address, text_of
+from pyovn.diagnostics.network.addresses import address_of, addresses_in, is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl
@@ -31,6 +33,13 @@ def blaming_nat(question: Question, back: Leg, cause: Evidence) -> Evidence:
     found = nowhere_translated(question, there) if back is not there else None
     found = found or (_by_source(question, there, uplink) if uplink else None)
     return replace(found, sentence=f"{cause.sentence}; {found.sentence}") if found else cause
+
+
+def wrong_source(question: Question) -> Iterator[Evidence]:
+    """The fault if a request has arrived over a physical network with a source address to which its reply finds no way."""
+    there, back = question.there, question.back
+    if there and back and not back.arrived and (uplink := _uplink(question, there)):
+        yield from filter(None, [_by_source(question, there, uplink)])
 
 
 def _uplink(question: Question, leg: Leg) -> LogicalPort | None:
@@ -60,7 +69,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
     applied = applied_rule(question, there, Stage.LR_OUT_SNAT)
     seen = _source_beyond(question, there, uplink)
     if applied in rules and applied and seen != there.source:
-        if any(is_within(applied.external_ip, own.with_length) for own in subnets):
+        if any(own.covers(address_of(seen)) for own in subnets):
             return None
         fact = f"{called(router)} has given it the source {applied.external_ip}, but {uplink.name} has {subnets[0].with_length}"
         address = atom(str(subnets[0])) if applied.type == "snat" else "EXTERNAL_IP"

@@ -17,7 +17,8 @@ from pyovn.diagnostics.explain.causes.attachments import (
     without_router,
 )
 from pyovn.diagnostics.explain.causes.hosts import distant_gateway, gateway_faults
-from pyovn.diagnostics.explain.causes.router_ports import disabled_router, missing_router, subnet_of
+from pyovn.diagnostics.explain.causes.router_ports import disabled_router, missing_router
+from pyovn.diagnostics.explain.causes.router_rows import sides_of, subnet_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address, text_of
@@ -95,10 +96,12 @@ def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
 def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     """The cause for an address that the sender expects on its own switch, but that is not there."""
     switch, port = question.network.datapath(leg.port.datapath), (question.start if leg is question.back else question.goal).port
-    if port is None or port.datapath == switch.uuid or address not in ips_of(port):
-        return no_such_address(question, switch, address)
-    if not question.routers(switch) and ip_address(address) not in subnet_of(leg.source):
+    is_elsewhere = port is not None and port.datapath != switch.uuid and address in ips_of(port)
+    needs_router = not question.routers(switch) and ip_address(address) not in subnet_of(leg.source)
+    if needs_router and (is_elsewhere or (not leg.port.kind and sides_of(question, switch.uuid))):
         return without_router(question, leg.port, leg.source)
+    if port is None or not is_elsewhere:
+        return no_such_address(question, switch, address)
     other = question.network.datapath(port.datapath)
     fact = f"{leg.source} and {address} are in one subnet, but on two switches: {called(switch)} and {called(other)}"
     decided = Row("Logical_Switch", called(other), "ports", other.northbound)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
@@ -10,17 +11,17 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router, unannounced_router
-from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
+from pyovn.diagnostics.explain.causes.balancing import bypassed, emptied_balancers, hairpin, is_mistranslated, wrong_reply_source
+from pyovn.diagnostics.explain.causes.deleted_ports import deleted_receiver
 from pyovn.diagnostics.explain.causes.dropped import dropped
-from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips, wrong_floating_ips
+from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips, misplaced_floating_ips, wrong_floating_ips
 from pyovn.diagnostics.explain.causes.hosts import host_faults
-from pyovn.diagnostics.explain.causes.lost_replies import blaming_nat
+from pyovn.diagnostics.explain.causes.lost_replies import blaming_nat, wrong_source
 from pyovn.diagnostics.explain.causes.mac_bindings import contradicted_bindings, stale_bindings
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.outside import (
     answered_by_host,
     decided_elsewhere,
-    pinged_without_gateway,
     private_source,
     unknown_entry,
     unknown_outside,
@@ -29,19 +30,23 @@ from pyovn.diagnostics.explain.causes.outside import (
 )
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.causes.physical_routers import former_gateway, unlike_stated_routers
-from pyovn.diagnostics.explain.causes.router_ports import peer_of, sides_of
+from pyovn.diagnostics.explain.causes.router_rows import peer_of, sides_of
+from pyovn.diagnostics.explain.causes.routes import unused_routes_on_path
 from pyovn.diagnostics.explain.causes.shared_ports import with_shared_ports
-from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router, disabled_owner
+from pyovn.diagnostics.explain.causes.uplinks import answered_without_gateway, cut_off_router, disabled_owner, uplink_faults
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import PHYSICAL
-from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.network.words import Command, is_complete, nbctl
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
+
+NEARBY_FAULTS = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_floating_ips, emptied_balancers)
+"""The searches for a fault beside the path of a lost packet, the most certain first."""
 
 
 def causes(question: Question) -> Iterator[Evidence]:
@@ -50,9 +55,29 @@ def causes(question: Question) -> Iterator[Evidence]:
     yield from unknown_entry(question)
     if found := list(_on_path(question)):
         yield from decided_elsewhere(question)
-        yield from (replace(each, fate=found[0].fate) for each in wrong_floating_ips(question))
+        if not _is_forbidden(question, found[0]):
+            yield from (replace(each, fate=found[0].fate) for each in (*deleted_receiver(question), *wrong_floating_ips(question)))
+            found[0] = _with_nearby_fault(question, found[0])
         yield from centralized_floating_ips(question)
         yield from _blaming_stale_bindings(question, with_shared_ports(question, found))
+
+
+def _is_forbidden(question: Question, cause: Evidence) -> bool:
+    """Whether an ACL or port security is the cause. Conntrack drops packets in the same stages, as a consequence of other faults."""
+    is_by_conntrack = cause.row is not None and cause.row.table in ("Logical_Switch", "NAT", "Load_Balancer") and not cause.remedy
+    return any(leg.is_refused for leg in question.legs) and not is_by_conntrack
+
+
+def _with_nearby_fault(question: Question, cause: Evidence) -> Evidence:
+    """`cause` with the row and the fix of a fault near the path, if it has no fix itself or only one with placeholders. The trace then
+    often shows just a consequence.
+    """
+    if any(not isinstance(each, Command) or each.is_complete for each in cause.remedy) or (cause.row and cause.row.table == "Chassis"):
+        return cause
+    for fault in chain.from_iterable(search(question) for search in NEARBY_FAULTS):
+        if fault.row != cause.row and (is_complete(fault.remedy) or not cause.remedy):
+            return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy)
+    return cause
 
 
 def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
@@ -93,7 +118,7 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         elif there.seen_source == there.seen_destination:
             yield hairpin(question, there)
             return
-        yield from pinged_without_gateway(question, there)
+        yield from answered_without_gateway(question, there)
         yield from private_source(question, there)
         yield from without_snat(question, there)
         yield from unannounced_router(question, there)

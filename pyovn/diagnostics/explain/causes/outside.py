@@ -10,17 +10,18 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of
+from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of, owners
 from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
+from pyovn.diagnostics.explain.causes.new_links import gateway_host
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.shared_address import for_host
-from pyovn.diagnostics.network.addresses import addresses_in, is_private, is_within, parse_address, text_of
+from pyovn.diagnostics.network.addresses import address_of, addresses_in, is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.links import distances, has_gateway
-from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes
 from pyovn.diagnostics.outside.machines import stated_ports
@@ -30,13 +31,12 @@ from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.reach.values import INPORT, OUTPORT, Bits, equal
+from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
-from pyovn.schemas import nb, sb
+from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import LoadBalancerOptions
-from pyovn.schemas.sb_settings import PortOptions
 
 
 def unknown_outside(question: Question) -> Iterator[Evidence]:
@@ -151,31 +151,14 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
 
 def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a NAT rule on a router without a gateway chassis."""
-    network, address = question.network, leg.destination
+    network, address, wanted = question.network, leg.destination, address_of(leg.destination)
     is_unapplied = leg.seen_destination == address and not leg.is_refused and question.goal.port is None
     for router in external_addresses(network).get(address, ()) if is_unapplied or leg.port.kind in PHYSICAL else ():
-        near = [port for port in network.ports(router) if any(is_within(address, own.with_length) for own in addresses_in(port.addresses))]
+        near = [port for port in network.ports(router) if any(own.covers(wanted) for own in addresses_in(port.addresses))]
         sides = [side.datapath for side in map(network.peer, near) if side]
         fact = f"{called(network.datapath(router))} has a NAT rule for {address}"
         for switch in [leg.port.datapath] if leg.port.kind in PHYSICAL else sides:
             yield from filter(None, [without_gateway(question, router, switch, fact)])
-
-
-def pinged_without_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if a router gets a ping from a physical network on the port for its NAT rules, but no host is the gateway there. Any
-    number of hosts may answer, and the physical switches may still send the ping to a former gateway.
-    """
-    network = question.network
-    is_from_outside = any(network.localnet_at(step.packet[INPORT]) for step in leg.tables)
-    for name, own in router_addresses(network) if leg.arrived and leg.is_answered_by_router and is_from_outside else ():
-        port = network.port(name) if str(own) == leg.destination else None
-        side = network.peer(port) if port else None
-        if port is None or side is None or not network.localnets(side.datapath):
-            continue
-        router = network.datapath(port.datapath)
-        if any(is_within(rule.external_ip, own.with_length) for rule in nat_rules(question, router)):
-            cause = without_gateway(question, router.uuid, side.datapath, f"{called(router)} has a NAT rule at {name}")
-            yield from [replace(cause, fate=Fate.PERHAPS_LOST)] if cause else []
 
 
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Evidence | None:
@@ -186,13 +169,6 @@ def without_gateway(question: Question, router: str, switch: str, fact: str) -> 
     remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, gateway_host(question, switch))
     decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
     return Evidence(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
-
-
-def gateway_host(question: Question, switch: str) -> str:
-    """A host to propose as the gateway on a switch, if possible one that maps its physical network."""
-    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
-    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
-    return hosts[0][1] if hosts else "HOST"
 
 
 def applied_rule(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
@@ -228,7 +204,10 @@ def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | N
     if not rules or any(rule.type != "snat" for rule in rules) or address in balanced(question.network):
         return None
     fact = f"{called(router)} has only a snat rule for {address}, which lets in replies but no new connections"
-    return Evidence(fact, rule_row(rules[0], "type"))
+    # A rule that gives one VM an address of its own differs from a floating IP only in its type.
+    is_shared = len(rules) > 1 or any(str(own) == address for _, own in router_addresses(question.network))
+    is_floating = not is_shared and owners(question.network, rules[0].logical_ip)
+    return Evidence(fact, rule_row(rules[0], "type"), (nbctl("set", "NAT", rules[0].uuid, "type=dnat_and_snat"),) if is_floating else ())
 
 
 def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:

@@ -68,6 +68,10 @@ def cloud_on_path(question: Question) -> Cloud | None:
         ids = ids_of(question.network, nb.LogicalRouter, uuid=datapath.northbound) if datapath.is_router else {}
         if cloud := owner_of(datapath.name, ids):
             return cloud
+    if not question.legs and not question.start.port and not question.goal.port:
+        # Without a path, as for a deleted port, any cloud of the network may be the owner.
+        rows = question.northbound.where(nb.LogicalRouter, columns="name external_ids")
+        return next(filter(None, (owner_of(row.name, row.external_ids) for row in rows)), None)
     return None
 
 

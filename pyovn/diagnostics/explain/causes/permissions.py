@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
@@ -11,14 +12,15 @@ from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.machines import disabled
-from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, peer_of
+from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router
+from pyovn.diagnostics.explain.causes.router_rows import peer_of
 from pyovn.diagnostics.explain.causes.sender_groups import unseen_sender
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
-from pyovn.diagnostics.network.words import CIDR, called, nbctl, nbctl_rule, place
+from pyovn.diagnostics.network.words import CIDR, atom, called, nbctl, nbctl_rule, nearest, place
 from pyovn.diagnostics.outside.machines import is_on_internet
 from pyovn.diagnostics.reach.flows import tables_in
 from pyovn.diagnostics.reach.mac_hosts import host_of_mac
@@ -26,6 +28,7 @@ from pyovn.diagnostics.reach.matches import is_unreadable
 from pyovn.diagnostics.reach.traffic import NAMES
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.logical.lexer import quote
+from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -37,6 +40,8 @@ from pyovn.schemas.sb_settings import ChassisConfig
 HIGHEST = 32767
 PRIORITY_OFFSET = 1000
 """The amount that ovn-northd adds to an ACL's priority to get its logical flow's priority."""
+PUBLIC = {False: "!= {10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16}", True: "== 2000::/3"}
+"""For IPv4 and IPv6, the condition for an address on the internet. Each further excluded prefix would multiply the hosts' flows."""
 OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
 
 
@@ -111,14 +116,32 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if broken := _unreadable(question, chosen):
         fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=MATCH"),))
+        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, f"match={atom(_respelled(broken.match))}"),))
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
     if unseen := unseen_sender(question, chosen, row):
         return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
     if acl is None or row is None:
         return _by_default(question, leg, last)
-    decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
-    return Evidence(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
+    fact, decided = (
+        acl.with_match(f"{subject} it{_when(question, leg)}"),
+        Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid),
+    )
+    return _stray_member(question, _port_at(question, leg, last), acl, fact) or Evidence(fact, decided, (_allow(question, leg, last, acl),))
+
+
+def _stray_member(question: Question, port: LogicalPort, acl: HeldAcl, fact: str) -> Evidence | None:
+    """The cause if an ACL for a group of VMs hits a port to a router or a physical network, which is the only such member."""
+    if port.kind in MACHINES or f"@{acl.holder}" not in acl.row.match.split() or owner_of("", acl.row.external_ids):
+        return None
+    group = question.northbound.named(nb.PortGroup, acl.holder)
+    members = question.northbound.among(nb.LogicalSwitchPort, "_uuid", group.ports, columns="name type") if group else []
+    strays = [row for row in members if row.type not in MACHINES]
+    if group is None or len(members) < 2 or [row.name for row in strays] != [port.name]:
+        return None
+    fact += f"; {port.name} is the only member of that group that is not a VM"
+    return Evidence(
+        fact, Row("Port_Group", group.name, "ports", group.uuid), (nbctl("remove", "Port_Group", group.name, "ports", strays[0].uuid),)
+    )
 
 
 def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evidence:
@@ -209,6 +232,16 @@ def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
     return None
 
 
+def _respelled(match: str) -> str:
+    """A match with its one misspelled field corrected, or else the placeholder MATCH."""
+    unknown = [found for found in re.finditer(r'(?<![\w$@^".:-])[a-z][\w.]*(?![\w:"-])', match) if found[0] not in SYMBOLS]
+    for found in unknown if len(unknown) == 1 else []:
+        for field in nearest(found[0], SYMBOLS, 0.6):
+            if not is_unreadable(corrected := match[: found.start()] + field + match[found.end() :]):
+                return corrected
+    return "MATCH"
+
+
 def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
     """The port to which the ACLs of this trace step apply: `inport` in the ingress pipeline, `outport` in the egress pipeline."""
     return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
@@ -281,6 +314,9 @@ def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], 
     source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
     slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
     addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides)
+    if question.goal.key == INTERNET.key:
+        # The user has asked for all of its servers. Only the user can choose its clients, or the senders of stateless replies.
+        addresses = addresses.replace(f".dst == {CIDR}", f".dst {PUBLIC[ipv6]}")
     if protocol in (ICMP, ICMPV6):
         kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
         return f"{addresses} && icmp{6 if ipv6 else 4}{kind}"

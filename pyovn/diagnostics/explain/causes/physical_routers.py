@@ -8,7 +8,8 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.explain.causes.router_ports import missing_router, peer_of, sides_of
+from pyovn.diagnostics.explain.causes.router_ports import missing_router
+from pyovn.diagnostics.explain.causes.router_rows import peer_of, sides_of
 from pyovn.diagnostics.explain.causes.routes import nowhere_translated
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -38,7 +39,7 @@ def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
     resolving = [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE]
     hop = text_of(resolving[-1].next_hop(ipv6=question.ipv6), ipv6=question.ipv6) if resolving else leg.next_hop
     if not stated_routers(network, port.datapath):
-        yield from _on_other_vlan(question, port, hop)
+        yield from on_other_vlan(question, port, hop)
     elif all(router.complete for router in connected_routers(network, port.datapath)) and hop != leg.seen_destination:
         if hop in map(str, external_gateways(network, port.datapath)):
             yield from _private_on_internet(question, leg, port)
@@ -62,7 +63,7 @@ def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield replace(cause, fate=Fate.PERHAPS_LOST)
 
 
-def _on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Evidence]:
+def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Evidence]:
     network = question.network
     name, vlan = network.segment(port)
     for router in network.outside.router:

@@ -10,6 +10,7 @@ from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
+from pyovn.diagnostics.explain.causes.router_rows import covers
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
@@ -53,7 +54,9 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
     if network_of(question, destination, router) or any(each != route for each in routes_for(question, last)):
         return route_removal(question, router, route)
     options, hop = route_options(route.route_table, route.policy), next_hop(question, leg, router)
-    words = "lr-route-add", question.record(router), route.ip_prefix, "NEXTHOP" if hop == route.nexthop else hop
+    named = question.northbound.named(nb.LogicalRouterPort, route.output_port) if route.output_port else None
+    is_hop_wrong = hop == route.nexthop and (named is None or covers(named, hop))
+    words = "lr-route-add", question.record(router), route.ip_prefix, "NEXTHOP" if is_hop_wrong else hop
     port = ("--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port") if route.output_port else ()
     return nbctl("--may-exist", *options, *words, *port)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from ipaddress import ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
@@ -16,7 +17,7 @@ from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
-from pyovn.diagnostics.explain.causes.router_ports import missing_router, subnet_of, without_subnet
+from pyovn.diagnostics.explain.causes.router_ports import missing_router
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row, unused_route
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -56,6 +57,13 @@ def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | N
     return None
 
 
+def unused_routes_on_path(question: Question) -> Iterator[Evidence]:
+    """The routes that the routers of a request and its reply would prefer, but do not use."""
+    for leg in question.legs:
+        steps = (step for step in leg.tables if step.stage == Stage.LR_IN_IP_ROUTING)
+        yield from filter(None, (unused_routes(question, leg, step) for step in steps))
+
+
 def _denied(question: Question, router: Datapath, destination: str) -> str:
     """A clause about the option that keeps a router on a transit switch of ovn-ic from learning a route; empty if none does."""
     network = question.network
@@ -83,20 +91,8 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
     remedy = nbctl(*commands.route_options(table), *words)
     fact += (f" in the route table {table}" if table else "") + _denied(question, router, destination)
-    cause = cut_off(question, leg) or _narrow_port(question, leg, router, fact) or _in_other_table(question, last, fact)
+    cause = cut_off(question, leg) or _in_other_table(question, last, fact)
     return cause or Evidence(fact, decided, (remedy,))
-
-
-def _narrow_port(question: Question, leg: Leg, router: Datapath, fact: str) -> Evidence | None:
-    """The cause if a router is on the receiver's switch, but has only a host address of its subnet."""
-    receiver, subnet = question.receiver(leg), subnet_of(leg.seen_destination)
-    switch = question.network.datapath(receiver.datapath) if receiver else None
-    for port, own in question.routers(switch) if switch else ():
-        row = question.northbound.named(nb.LogicalRouterPort, port.name)
-        if switch and row and port.datapath == router.uuid and own.ip in subnet and own.network.num_addresses == 1:
-            cause = without_subnet(question, row, switch, subnet)
-            return replace(cause, sentence=f"{fact}: {cause.sentence}")
-    return None
 
 
 def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence | None:
@@ -148,7 +144,7 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     hop = text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
     if cause := in_port_security(question, beyond, hop):
         return cause
-    is_on_link = port is None or any(is_within(hop, own.with_length) for own in addresses_in(port.addresses))
+    is_on_link = port is None or any(own.covers(address_of(hop)) for own in addresses_in(port.addresses))
     if hop != address and is_on_link and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
     if chosen := chosen_hop(question, leg, here):
@@ -242,8 +238,7 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
         if row is not None and is_within(address, row.logical_ip):
             port = question.network.port(row.logical_port or "")
             own = [each for each in ips_of(port) if (":" in each) == question.ipv6] if port else []
-            remedy = nbctl("lr-nat-del", question.record(step.datapath), row.type, row.external_ip)
-            remedy = nbctl("set", "NAT", row.uuid, f"logical_ip={atom(own[0])}") if own else remedy
+            remedy = nbctl("set", "NAT", row.uuid, f"logical_ip={atom(own[0]) if own else 'IP'}")
             decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
             return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
     return None

@@ -9,22 +9,17 @@ from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
-from pyovn.diagnostics.endpoints.routes import router_addresses
-from pyovn.diagnostics.endpoints.translations import is_inside_address, translating
 from pyovn.diagnostics.explain.causes import router_ports
-from pyovn.diagnostics.explain.causes.attachments import lacks_localnet, without_localnet
 from pyovn.diagnostics.explain.causes.hosts import gateway_faults
-from pyovn.diagnostics.explain.causes.outside import gateway_host
-from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of, static_routes
-from pyovn.diagnostics.explain.causes.router_ports import subnet_of, subnet_on
+from pyovn.diagnostics.explain.causes.new_links import former_router, gateway_host
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of, route_options, static_routes
+from pyovn.diagnostics.explain.causes.router_rows import dangling_sides, free_ports, subnet_of, subnet_on, wanted_by
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, is_within, parse_address
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
-from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
-from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas import nb
 
 ROUTE = "Logical_Router_Static_Route"
 _SESSION = "status logical_port dst_ip"
@@ -36,7 +31,7 @@ def route_row(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = 
 
 def unused_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
     """The cause if a route is not used. If the next hop itself seems wrong, it has no remedy."""
-    cause = _without_port(question, router, route) or _without_session(question, router, route)
+    cause = without_way(question, router, route) or _without_session(question, router, route)
     fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}"
     return cause and replace(cause, sentence=f"{fact}: {cause.sentence}")
 
@@ -46,18 +41,18 @@ def _ports(question: Question, router: Datapath) -> list[LogicalPort]:
 
 
 def _leads_to(port: LogicalPort, address: str) -> bool:
-    is_link_local = is_within(address, "fe80::/64")
-    return is_link_local or any(is_within(address, own.with_length) for own in addresses_in(port.addresses))
+    is_link_local, wanted = is_within(address, "fe80::/64"), parse_address(address)
+    return is_link_local or any(own.covers(wanted) for own in addresses_in(port.addresses) if wanted)
 
 
-def _without_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+def without_way(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
     ports, name, hop = _ports(question, router), route.output_port, route.nexthop
     if parse_address(hop) is None or "/" in hop:
         return None if hop in ("", "discard") else Evidence("that is not an IP address", route_row(router, route))
     if name and name not in [port.name for port in ports]:
         row = question.northbound.named(nb.LogicalRouterPort, name)
         cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
-        fact, remedy = f"its output_port {name} is not a port of this router", nbctl("clear", ROUTE, route.uuid, "output_port")
+        fact, remedy = f"its output_port {name} is not a port of this router", _without_output_port(question, router, route)
         return cause or Evidence(fact, route_row(router, route, "output_port"), (remedy,))
     if name:
         # Any address of the right family will do, and each port has a link-local IPv6 address.
@@ -88,18 +83,23 @@ def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: s
 
 def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
     """The cause if a switch still has its link to the router port by which a route has left."""
-    existing = {row.name for row in question.northbound.where(nb.LogicalRouterPort, columns="name")}
-    for side in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
-        name = SwitchPortOptions.router_port(side.options)
-        binding = question.network.port(side.name) if name and name not in existing and route.output_port in (None, name) else None
-        if binding is None:
+    for side, switch in dangling_sides(question):
+        if not wanted_by(side) or route.output_port not in (None, wanted_by(side)):
             continue
-        switch = question.network.datapath(binding.datapath)
-        former = router_ports.former_router(question, side, subnet_on(question, switch, route.nexthop))
+        former = former_router(question, side, subnet_on(question, switch, route.nexthop))
         is_own = former is not None and former.uuid == router.northbound
         if is_own and (route.output_port or _has_next_hop(question, router, switch, route.nexthop)):
             return router_ports.dangling(question, side, route.nexthop)
     return None
+
+
+def _without_output_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
+    """The command that frees a route of its `output_port`. If another router has the same row, this one gets a route of its own."""
+    if len(question.northbound.where(nb.LogicalRouter, "static_routes", route.uuid, columns="")) < 2:
+        return nbctl("clear", ROUTE, route.uuid, "output_port")
+    record, options = question.record(router), route_options(route.route_table, route.policy)
+    removal = "remove", "Logical_Router", record, "static_routes", route.uuid
+    return nbctl(*removal, "--", *options, "--may-exist", "lr-route-add", record, route.ip_prefix, route.nexthop)
 
 
 def _session_row(session: nb.BFD, column: str) -> Row:
@@ -140,7 +140,7 @@ def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterato
     """The reasons for which a router port hears no BFD packets from an address, as far as the databases show them."""
     network, side = question.network, question.network.peer(port)
     if side is None:
-        yield from (router_ports.unlinked(question, row) for row in router_ports.free_ports(question) if row.name == port.name)
+        yield from (router_ports.unlinked(question, row) for row in free_ports(question) if row.name == port.name)
         return
     switch = network.datapath(side.datapath)
     peers = [peer for peer, own in network.routers(switch.uuid) if str(own) == address]
@@ -176,59 +176,3 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
         subnet = network_of(question, question.there.source, question.network.datapath(port.datapath)) if question.there else ""
         remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or "SUBNET", own[0], peer.name)
         yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
-
-
-def disabled_owner(question: Question) -> Iterator[Evidence]:
-    """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for that address is."""
-    northbound, goal = question.northbound, question.goal
-    if goal.port is not None or not goal.addresses or (question.there and question.there.arrived):
-        return
-    address = goal.addresses[0]
-    routers = [
-        row for rule in northbound.where(nb.NAT, "external_ip", address) for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid)
-    ]
-    ports = northbound.among(nb.LogicalRouterPort, "_uuid", [uuid for row in routers for uuid in row.ports])
-    causes = [router_ports.disabled_router(question, port) for port in ports if router_ports.covers(port, address)]
-    if all(causes):
-        yield from (replace(cause, sentence=f"{address} is a NAT address, but {cause.sentence}") for cause in causes if cause)
-
-
-def cut_off_router(question: Question) -> Iterator[Evidence]:
-    """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
-    network, there, goal = question.network, question.there, question.goal
-    if not is_inside_address(network, goal) or (there and (there.arrived or there.is_refused)):
-        return
-    address, northbound = goal.addresses[0], question.northbound
-    free = [row for row in router_ports.free_ports(question) if router_ports.covers(row, address)]
-    visited = {step.datapath.northbound for step in there.tables} if there and there.resolved else set()
-    owners = {network.datapath(each).northbound for each in translating(network, address)}
-    for rule in northbound.where(nb.NAT, "external_ip", address):
-        owners |= {row.uuid for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid, columns="")}
-    for port in free:
-        row = router_ports.router_of(question, port)
-        if row and row.uuid not in visited and (row.uuid in owners or router_ports.has_address(port, address)):
-            yield router_ports.unlinked(question, port)
-    yield from _without_uplink(question, address, owners, visited)
-    for router in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
-        if router.is_router and router.northbound in owners - visited:
-            routes = [route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))]
-            causes = (_without_port(question, router, route) for route in routes)
-            for cause in (each for each in causes if each and each.row and each.row.table != ROUTE):
-                yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
-
-
-def _without_uplink(question: Question, address: str, owners: set[str], visited: set[str]) -> Iterator[Evidence]:
-    """The causes if the switch on which a router has the subnet of its external address has lost its physical network. `owners` are the
-    routers that translate the address, and `visited` those that the request has got to.
-    """
-    network = question.network
-    for name, own in router_addresses(network):
-        port = network.port(name) if is_within(address, own.with_length) else None
-        side = network.peer(port) if port else None
-        if port is None or side is None:
-            continue
-        router, switch = network.datapath(port.datapath), network.datapath(side.datapath)
-        is_owner = router.northbound in owners or str(own) == address
-        if is_owner and router.northbound not in visited and lacks_localnet(question, switch):
-            cause = without_localnet(question, switch)
-            yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")

@@ -1,0 +1,164 @@
+"""The rows around a deleted or changed one show how it was meant. Each fix passes its test on a copy, and then restores the traffic."""
+
+import json
+
+import pytest
+
+from tests.diagnostics.test_catalogue import SET, lab_with, pings
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_broken_links import ROUTER, SECOND_ROUTER
+
+pytestmark = pytest.mark.long
+
+COMPLETE = f'[[segment]]\nnetworks = ["physnet1", "rack1"]\ncomplete = true\n{ROUTER}'
+GUEST = '[[guest]]\nport = "vm2"\nroutes = [{ prefix = "0.0.0.0/0", via = "10.0.2.1" }]\n'
+ATTACHED = "node{0}# ovs-vsctl set Interface vm{0} external_ids:attached-mac='\"02:00:00:00:0{0}:02\"'\n"
+UUID = "$(ovn-nbctl get Logical_Switch_Port {} _uuid)"
+FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2"
+FOREIGN_ROUTE = "$(ovn-nbctl get Logical_Router r2 static_routes)"
+
+
+def asked(lab, question, outside=COMPLETE, host="node1"):
+    lab.nodes[host].shell.files.write("/root/outside.toml", outside)
+    lab.must("node1", "ovn-nbctl set-connection ptcp:6641")
+    remotes = "--nb=tcp:192.168.0.1:6641 --sb=tcp:192.168.0.1:6642" * (host != "node1")
+    return json.loads(lab.sh(host, f"pyovn why --json --outside=/root/outside.toml {remotes} {question}").out)
+
+
+def apply(lab, answer):
+    assert answer["remedy"] and not answer["closes"], answer
+    type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
+    lab.wait(6)
+
+
+CASES = {
+    "deleted port": (ATTACHED.format(1) + "lsp-del vm1", "vm1@10.0.1.2 10.0.2.2", "lsp-add web vm1"),
+    "renamed port": (ATTACHED.format(1) + "set Logical_Switch_Port vm1 name=mv1", "vm1 10.0.2.2", "mv1 name=vm1"),
+    "emptied switch": (ATTACHED.format(1) + "clear Logical_Switch web ports", "vm1@10.0.1.2 10.0.2.2", "r1-web -- lsp-add web vm1"),
+    "deleted switch of VMs": (ATTACHED.format(1) + "ls-del web", "vm1@10.0.1.2 10.0.2.2", "ls-add web"),
+    "deleted uplink switch": ("ls-del outside", "vm1 1.1.1.1", "lsp-add-localnet-port outside outside-physnet1 physnet1"),
+    "deleted router": ("lr-del r1", "vm1 1.1.1.1", "lr-add r1"),
+    "router without ports": ("clear Logical_Router r1 ports", "vm1 10.0.2.2", "-- lrp-add r1 r1-db"),
+    "localnet port with two mapped networks": (
+        f"node2# ovs-vsctl add-br br-other\nnode2# {SET}ovn-bridge-mappings=physnet1:br-ex,other:br-other\nlsp-del outside-physical",
+        "vm1 1.1.1.1",
+        "outside-physnet1 physnet1",
+    ),
+    "route of another router": (
+        f"{SECOND_ROUTER} r2-far\nnode1# ovn-nbctl set Logical_Router r1 static_routes={FOREIGN_ROUTE}",
+        "vm1 1.1.1.1",
+        "remove Logical_Router r1 static_routes",
+    ),
+    "router port in a group of VMs": (
+        "pg-add vms vm3 web-r1 -- acl-add vms to-lport 1 'outport == @vms && ip' drop",
+        "vm1 10.0.2.2",
+        "remove Port_Group vms ports",
+    ),
+    "misspelled field": (
+        "acl-add db to-lport 1 ip drop -- acl-add db to-lport 2 'ip4.scr == 10.0.1.2' allow-related",
+        "vm1 10.0.2.2",
+        "ip4.src == 10.0.1.2",
+    ),
+    "ACL before the internet": ("acl-add web from-lport 1 'inport == \"vm1\" && ip' drop", "vm1 internet", "ip4.dst != {10.0.0.0/8"),
+    "floating IP of the type snat": (FLOATING.replace("dnat_and_snat", "snat"), "vm1 172.16.0.2", "type=dnat_and_snat"),
+    "floating IP of another VM": (
+        f"{FLOATING.replace('10.0.2.2', '10.0.1.3')} vm2 02:00:00:00:0f:02 -- "
+        "lr-nat-add r1 dnat_and_snat 172.16.0.3 10.0.1.3 vm3 02:00:00:00:0f:03 -- lsp-set-enabled vm3 disabled",
+        "vm1 172.16.0.2",
+        "logical_ip=10.0.2.2",
+    ),
+    "second router on another VLAN": (
+        f"{SECOND_ROUTER} -- set Logical_Switch_Port far-ln tag_request=7",
+        "vm1 172.16.0.2",
+        "clear Logical_Switch_Port far-ln tag_request",
+    ),
+    "bridge of one segment": (
+        f"lsp-set-options outside-physical network_name=rack1\nnode1# {SET}ovn-bridge-mappings=physnet1:br-ex,rack1:br-e",
+        "vm1 1.1.1.1",
+        "physnet1:br-ex,rack1:br-ex",
+    ),
+}
+
+
+@pytest.mark.parametrize(("mistake", "question", "words"), CASES.values(), ids=CASES)
+def test_tested_fix_restores_the_traffic(mistake, question, words):
+    lab, address = lab_with(mistake), question.split()[1].replace("internet", "1.1.1.1")
+    answer = asked(lab, question)
+    assert words in " ".join(answer["remedy"]) and not pings(lab, address), answer
+    apply(lab, answer)
+    assert pings(lab, address), answer
+
+
+def test_recreated_port_is_protected_like_the_others_but_gets_no_rights():
+    lab = lab_with(
+        ATTACHED.format(1) + "lsp-del vm1 -- lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3' -- pg-add closed vm3 -- "
+        "pg-add admins vm3 -- acl-add closed to-lport 1 'outport == @closed && tcp' drop -- "
+        "acl-add admins to-lport 2 'outport == @admins && tcp.dst == 22' allow"
+    )
+    answer = asked(lab, "vm1@10.0.1.2 vm2")
+    assert answer["opens"] and any("--history" in note for note in answer["notes"]), answer
+    apply(lab, answer)
+    assert "10.0.1.2" in lab.must("node1", "ovn-nbctl lsp-get-port-security vm1")
+    assert [asked(lab, f"vm2 vm1 {traffic}")["reached"] for traffic in ("icmp", "tcp/22")] == [True, False]
+
+
+def test_deleted_receiver_is_recreated_on_its_host():
+    lab = lab_with(ATTACHED.format(2) + "lsp-del vm2")
+    (fix,) = asked(lab, "vm1 10.0.2.2", GUEST)["remedy"]
+    assert "lsp-set-addresses vm2 'MAC 10.0.2.2'  # on its host" in fix
+    apply(lab, asked(lab, "vm1 10.0.2.2", GUEST, "node2"))
+    assert pings(lab, "10.0.2.2")
+
+
+def test_name_without_an_interface_is_refused_with_advice():
+    outcome = lab_with("lsp-del vm2").sh("node1", "pyovn why vm2@10.0.2.2 vm1")
+    assert outcome.status == 2 and "ask on the host of its VM" in outcome.err
+
+
+def test_port_of_a_subnet_that_two_tenants_have_gets_no_switch():
+    twin = "lr-add r2 -- ls-add twin -- lrp-add r2 r2-twin 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port twin twin-r2 r2-twin"
+    (fix,) = asked(lab_with(ATTACHED.format(1) + f"lsp-del vm1 -- {twin}"), "vm1@10.0.1.2 vm2")["remedy"]
+    assert "lsp-add SWITCH vm1" in fix
+
+
+def test_recreated_switch_of_a_tenant_gets_no_physical_network():
+    answer = asked(lab_with("ls-del db"), "--no-preview vm1 10.0.2.2")
+    assert answer["remedy"] == ["ovn-nbctl ls-add db -- lsp-add-router-port db to-r1-db r1-db"]
+
+
+def test_recreated_router_takes_no_address_that_a_machine_outside_may_have():
+    (fix,) = asked(lab_with("lr-del r1"), "--no-preview vm1 1.1.1.1", ROUTER)["remedy"]
+    assert "r1-db" in fix and "172.16.0." not in fix
+
+
+def test_localnet_port_in_two_switches_leaves_the_one_without_an_uplink():
+    lab = lab_with(
+        "lsp-del outside-physical -- lsp-add-localnet-port outside wire physnet1 -- lsp-set-enabled wire disabled\n"
+        f"node1# ovn-nbctl add Logical_Switch web ports {UUID.format('wire')}"
+    )
+    answer = asked(lab, "--no-preview vm1 1.1.1.1")
+    assert "wire is in the switches outside, web" in " ".join([answer["sentence"], *answer["notes"]])
+    assert "SWITCH" not in " ".join(answer["remedy"]) and "remove Logical_Switch outside" not in " ".join(answer["remedy"])
+
+
+@pytest.mark.parametrize(("others", "backends"), [(1, "IP:PORT"), (2, "10.0.2.2:80")])
+def test_emptied_balancer_gets_the_backends_on_which_several_others_agree(others, backends):
+    siblings = [f"lb-add other{number} 10.0.{number}.1:81 10.0.2.2:80" for number in range(1, others + 1)]
+    lab = lab_with(" -- ".join([*siblings, "lb-add shop 172.16.0.1:81 10.0.2.2:80", "lr-lb-add r1 shop", "clear Load_Balancer shop vips"]))
+    assert asked(lab, "172.16.0.254 172.16.0.1 tcp/81")["remedy"] == [f"ovn-nbctl lb-add shop 172.16.0.1:81 {backends}"]
+
+
+def test_floating_ip_in_another_subnet_is_only_advice_while_vms_can_use_it():
+    lab = lab_with(FLOATING.replace("16.0.2", "16.1.2"))
+    answer = asked(lab, "vm1 172.16.0.2")
+    assert not answer["remedy"] and "external_ip=172.16.0.2" in answer["advice"][0] and "172.16.1.2" in answer["closes"][0]
+    apply(lab, asked(lab, "--no-preview vm1 172.16.0.2"))
+    assert pings(lab, "172.16.0.2")
+
+
+def test_unknown_answer_has_advice():
+    lab = lab_with("comment")
+    lab.stop("node2", "ovn-controller")
+    lab.wait(20)
+    answer = asked(lab, "vm1 vm2")
+    assert answer["reached"] and not answer["certain"] and "pyovn doctor" in answer["advice"][0], answer
