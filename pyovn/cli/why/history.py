@@ -27,7 +27,7 @@ from pyovn.diagnostics.history.reactions import INTERCONNECTION, NORTHD, daemon_
 from pyovn.diagnostics.history.rows import Rows
 from pyovn.diagnostics.history.search import Finding, Search
 from pyovn.diagnostics.history.suspects import Suspects
-from pyovn.diagnostics.history.timeline import state_in
+from pyovn.diagnostics.history.timeline import former_names, state_in
 from pyovn.diagnostics.history.trial import Grade, Outcome, Trial, outcome_of, unless_same_path
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.errors import Unclear
@@ -77,7 +77,8 @@ class _Inquiry:
             return trial.outcome(rows)
 
         northbound = scratch(nb, (Change(*key, None, row) for key, row in present.items()))
-        trial = Trial(Preview(northbound, scratch(sb, southbound), outside=outside), present, ask, self._holders)
+        preview = Preview(northbound, scratch(sb, southbound), outside=outside)
+        trial = Trial(preview, present, ask, self._holders, former_names(self.log.commits))
         return Search(self.log.timeline, test, self.words[:2]), trial
 
     def history(self, search: Search, result: str, *notes: str) -> History:

@@ -132,7 +132,7 @@ def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[Logic
         if port.kind in MACHINES and port in receivers and port is not question.start.port:
             if attachment := _attachment(network, port, sender):
                 machines.append(_machine(question, port, attachment, [leg for leg in legs if leg.arrived and leg.departed is port]))
-        elif port.kind == "localnet" or (port.kind in PHYSICAL and port.chassis):
+        elif (port.kind == "localnet" and network.segment(port)[0]) or (port.kind in PHYSICAL and port.chassis):
             outside = _outside(question, port, ports)
             if all(machine.name != outside.name for machine in machines):
                 machines.append(outside)
@@ -203,6 +203,8 @@ def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) ->
     def has_mac(mac: int) -> bool:
         return mac not in external_macs(network) and not any(mac in macs_in(each.addresses) for each in ports)
 
+    if not name and port.kind != "vtep":
+        raise NoTwin(f"{port.name} names no physical network")
     if port.kind == "vtep":
         return Identity(f"a machine behind {port.name}", Attachment(port.name, port.chassis), UNKNOWN_MAC, has_ip, has_mac)
     return Identity(f"a machine on {segment_name((name, vlan))}", Attachment(network=name, vlan=vlan), UNKNOWN_MAC, has_ip, has_mac)

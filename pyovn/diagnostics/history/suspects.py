@@ -32,6 +32,7 @@ class Suspects:
             if key[0] in (nb.PortGroup, nb.LogicalSwitch) and not ports.isdisjoint(elements(row, "ports")):
                 self._keys.add(key)
         self._add_referenced(rows)
+        self._links = {uuid for (table, uuid), row in rows.items() if table is nb.LogicalSwitchPort and not _is_vm(row)}
 
     def _is_named(self, row: Table) -> bool:
         if isinstance(row, nb.LogicalSwitchPort) and not self._names.isdisjoint((*_addresses(row), *row.external_ids.values())):
@@ -53,7 +54,7 @@ class Suspects:
         if table is nb.AddressSet:
             return edit.member is None or edit.member in self._addresses
         if table in (nb.PortGroup, nb.LogicalSwitch) and edit.column == "ports":
-            return (nb.LogicalSwitchPort, edit.member) in self._keys
+            return (nb.LogicalSwitchPort, edit.member) in self._keys or (edit.key in self._keys and edit.member in self._links)
         return edit.key in self._keys and edit.column != "external_ids"
 
     def has_commit(self, commit: PastCommit) -> bool:

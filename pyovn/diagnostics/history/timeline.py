@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any
 
 from pyovn.diagnostics.database.versions import origin_of, recorded
-from pyovn.diagnostics.history.rows import Rows
+from pyovn.diagnostics.history.rows import Rows, name_of
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.foreign import Misfit, row_fitter, rows_in_database
@@ -102,3 +102,16 @@ def timeline_of(database: Database, commits: Sequence[PastCommit]) -> Timeline:
         if changes:
             found.append(commit._replace(changes=tuple(changes)))
     return Timeline(state_in(database), found)
+
+
+def former_names(commits: Sequence[PastCommit]) -> set[str]:
+    """The names that switch ports had while they were up, if no host has bound them under a later name."""
+    names: dict[str, str] = {}
+    for table, uuid, old, new in (change for commit in commits for change in commit.changes):
+        if table.__table__ == nb.LogicalSwitchPort.__table__ and old and new:
+            was_up, is_up = (getattr(row, "up", False) for row in (old, new))
+            if was_up and name_of(old) != name_of(new):
+                names[uuid] = name_of(old)
+            elif is_up and not was_up:
+                names.pop(uuid, None)
+    return set(names.values())

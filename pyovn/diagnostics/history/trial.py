@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -72,12 +72,16 @@ def _conditions(port: sb.PortBinding) -> tuple[object, ...]:
 class Trial:
     """Moves a `Preview` from state to state, so that its ovn-northd compiles only the differences."""
 
-    def __init__(self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer], holders: Mapping[str, str]) -> None:
+    def __init__(
+        self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer], holders: Mapping[str, str], renamed: Collection[str]
+    ) -> None:
         """`rows` are those with which the preview was made. `ask` answers the question from a northbound and a southbound database.
-        `holders` names the VM that has each virtual port now, which is assumed for all states.
+        `holders` names the VM that has each virtual port now, which is assumed for all states. `renamed` has the former names
+        of ports, which their interfaces are assumed to have still.
         """
         self.preview, self._rows, self._ask, self._holders = preview, rows, ask, holders
         self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
+        self._renamed = renamed
         self._refused = self._refused_ports()
         self._preferred = {name: host for name, (_, host) in self._gateways().items()}
 
@@ -101,7 +105,13 @@ class Trial:
         database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
         self._rows, preview.rows = rows, changes
         preview.transact([])
-        if updates := [*self._lost_bindings(), *self._claims(), *self._moved_gateways(), *self._logged_sessions()]:
+        if updates := [
+            *self._lost_bindings(),
+            *self._claims(),
+            *self._former_bindings(),
+            *self._moved_gateways(),
+            *self._logged_sessions(),
+        ]:
             preview.stores[1].transact(updates)
             preview.transact([])
 
@@ -143,6 +153,16 @@ class Trial:
                 chassis = host.uuid if is_allowed and _conditions(row) != _conditions(now) else None
                 if chassis != row.chassis:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": chassis is not None}))
+        return updates
+
+    def _former_bindings(self) -> list[Update]:
+        """Bind the ports that have their former names to the hosts that they request, or else to any host with a VM."""
+        southbound, updates = self.preview.stores[1], []
+        usual = min((row.chassis for row in self._bound.values() if row.chassis and not row.type), default=None)
+        for name in self._renamed:
+            for row in southbound.find(sb.PortBinding, "logical_port", name):
+                if not row.type and row.chassis is None and (chassis := row.requested_chassis or usual):
+                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": True}))
         return updates
 
     def _gateways(self) -> dict[str, tuple[sb.PortBinding, str | None]]:

@@ -109,3 +109,10 @@ def test_router_on_another_switch_of_a_complete_segment_is_not_taken_for_the_phy
     assert site.works(probe) and tools.why(site, probe, on_hosts=False)["verdict"] == "yes"
     site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Router_Port r3-s9 ha_chassis_group")
     assert not site.works(probe) and "r3-s9 has no gateway chassis" in tools.why(site, probe, on_hosts=False)["sentence"]
+
+
+def test_history_names_the_deleted_localnet_port_that_bfd_needs():
+    site = sites.build(2347)
+    site.lab.must("node1", "ovn-nbctl lsp-del ln-backbone")
+    site.settle(8)
+    assert "ln-backbone" in history_of(site, "far1 203.0.113.101")["causes"][0]["comment"]

@@ -68,3 +68,8 @@ def test_gateway_that_no_registered_chassis_has_claimed_is_a_problem_but_not_in_
     lab.must("node1", "ovn-appctl -t ovn-controller debug/pause && ovn-sbctl clear Port_Binding cr-r1-outside chassis")
     (problem,) = problems(lab)
     assert "no host is the gateway of r1-outside" in problem["text"] and problem["fix"] == "pyovn doctor  # on node1"
+
+
+def test_pipeline_leaves_out_a_localnet_port_without_a_network():
+    lab = lab_with("lsp-add outside nameless -- lsp-set-type nameless localnet")
+    assert why(lab, "--pipeline vm1 vm2")["pipeline"][-1] == "the connection works"

@@ -432,3 +432,13 @@ def test_earlier_states_are_compared_with_the_mac_address_of_a_local_interface(n
     net.must("node1", "ovs-vsctl set Interface vm1 'external_ids:attached-mac=\"02:00:00:00:01:02\"'")
     type_in(net, "lsp-set-addresses vm1 '02:00:00:00:01:42 10.0.1.2'")
     assert "01:42" in in_lab(net, options="--no-preview vm1 vm2")["causes"][0]["comment"]
+
+
+@pytest.mark.long
+def test_new_name_that_no_interface_has_is_found_unless_a_host_has_bound_it_since(net):
+    type_in(net, "set Logical_Switch_Port vm2 name=other")
+    assert "name=other" in in_lab(net, options="--no-preview vm1 10.0.2.2")["causes"][0]["comment"]
+    for name in ("other", "mistyped"):
+        type_in(net, f"node2# ovs-vsctl set Interface vm2 external_ids:iface-id={name}")
+        net.wait(1)
+    assert in_lab(net, options="--no-preview vm1 10.0.2.2")["result"] == "depends on hosts"
