@@ -14,7 +14,7 @@ from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.services import with_own_service
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.explain.verdict import judged
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
@@ -162,8 +162,8 @@ def _as_evidence(fault: LocalFault) -> Evidence:
 
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     hops = [hop for hop in (*answer.way, *answer.back) if hop.host == fault.host]
-    if fault.check == "MAC tables" and fault.host not in answer.uplinks:
-        return False
+    if fault.check == "MAC tables":
+        return fault.host in answer.uplinks and any(_comes_by_bridge(path, fault) for path in (answer.way, answer.back))
     if fault.finding.port:
         ports = {fault.finding.port, *fault.subports}
         return any(hop.inport in ports or hop.outport in ports for hop in (*answer.way, *answer.back))
@@ -171,3 +171,11 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
         return any({fault.host, fault.peer} == set(pair) for pair in answer.tunnels)
     by_uplink, by_tunnel = fault.host in answer.uplinks, bool(hops and answer.tunnels)
     return {"uplinks": by_uplink, "tunnels": by_tunnel, "underlay": by_uplink or by_tunnel}.get(fault.check, bool(hops))
+
+
+def _comes_by_bridge(path: tuple[Hop, ...], fault: LocalFault) -> bool:
+    """Whether a switch delivers a packet to the port of a fault, and its sender on that switch is not on the same host."""
+    for sender, switch, receiver in zip(path, path[1:], path[2:]):
+        if switch.kind == "switch" and fault.finding.port in (switch.outport, receiver.inport):
+            return sender.kind not in ("port", "router") or sender.host != fault.host
+    return False

@@ -116,3 +116,8 @@ def test_history_names_the_deleted_localnet_port_that_bfd_needs():
     site.lab.must("node1", "ovn-nbctl lsp-del ln-backbone")
     site.settle(8)
     assert "ln-backbone" in history_of(site, "far1 203.0.113.101")["causes"][0]["comment"]
+
+
+@pytest.mark.xfail(strict=True, reason="without hosts, a router on another switch of the physical network does not answer for its VIP")
+def test_northbound_file_alone_shows_the_way_to_the_vip_of_another_router():
+    assert sites.build(2313).lab.sh("node1", "pyovn why --no-preview --nb=/etc/ovn/ovnnb_db.db m3-10 203.0.113.101 udp/53").status == 0
