@@ -78,6 +78,8 @@ def tried(
         error = _apply(after.remedy, preview)
         if preview.pass_health_checks():
             assumed.append("the backends pass their health checks")
+        if preview.claim_gateway_ports():
+            assumed.append("the host of the gateway router binds its new ports")
         try:
             after = ask(False)
         except Unclear as unclear:

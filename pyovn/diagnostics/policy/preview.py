@@ -27,6 +27,7 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
+from pyovn.schemas.sb_settings import PortOptions
 
 _TARGETS = re.compile(r"(?:arp\.tpa|nd\.target) == (\{[^}]*\}|[^\s)]+)")
 _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with upstream's, the effect may differ"
@@ -102,6 +103,19 @@ class Preview:
             transact_json(self.stores[1].database, updates)
             self._compile()
         return bool(conditions)
+
+    def claim_gateway_ports(self) -> bool:
+        """Bind the ports that the transactions have given to gateway routers, as their hosts would. Returns whether there are any."""
+        southbound, updates = self.stores[1], []
+        ports = (change.new for change in self.southbound if isinstance(change.new, sb.PortBinding))
+        for row in (row for row in ports if row.type == "l3gateway" and not row.chassis):
+            for chassis in southbound.find(sb.Chassis, "name", PortOptions.l3gateway_chassis(row.options)):
+                where, claim = [["_uuid", "==", ["uuid", row.uuid]]], {"chassis": ["uuid", chassis.uuid]}
+                updates.append({"op": "update", "table": "Port_Binding", "where": where, "row": claim})
+        if updates:
+            transact_json(southbound.database, updates)
+            self._compile()
+        return bool(updates)
 
     def _compile(self) -> None:
         self.compiler.tick(0.0)

@@ -37,6 +37,11 @@ CASES = {
     "emptied switch": (ATTACHED.format(1) + "clear Logical_Switch web ports", "vm1@10.0.1.2 10.0.2.2", "r1-web -- lsp-add web vm1"),
     "deleted switch of VMs": (ATTACHED.format(1) + "ls-del web", "vm1@10.0.1.2 10.0.2.2", "ls-add web"),
     "deleted uplink switch": ("ls-del outside", "vm1 1.1.1.1", "lsp-add-localnet-port outside outside-physnet1 physnet1"),
+    "deleted uplink switch of a gateway router": (
+        "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1\nls-del outside",
+        "vm1 1.1.1.1",
+        "ls-add outside",
+    ),
     "deleted router": ("lr-del r1", "vm1 1.1.1.1", "lr-add r1"),
     "router without ports": ("clear Logical_Router r1 ports", "vm1 10.0.2.2", "-- lrp-add r1 r1-db"),
     "localnet port with two mapped networks": (
