@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple
@@ -12,6 +13,8 @@ from pyovn.core.listing import some_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
+
+_NUMBER = re.compile(r"\d+")
 
 
 class Host(NamedTuple):
@@ -59,9 +62,19 @@ def mapping_fix(host: str, mappings: Mapping[str, str], advice: str = "") -> Fix
     return setting_fix(host, ChassisConfig.ovn_bridge_mappings, value, advice)
 
 
-def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], unused: Sequence[str] = ()) -> Evidence | None:
+def similar_network(network: str, known: Iterable[str]) -> str:
+    """The known physical network whose name differs from this one as by a typo, or "". Names that differ only in a number, such as
+    physnet1 and physnet2, belong to different networks.
+    """
+    others = [name for name in known if _NUMBER.sub("0", name) != _NUMBER.sub("0", network)]
+    return next(iter(get_close_matches(network, others, 1, 0.75)), "")
+
+
+def unmapped(
+    host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], unused: Sequence[str] = (), stated: str = ""
+) -> Evidence | None:
     """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each. `unused` are the networks
-    that the host maps, but that no localnet port names.
+    that the host maps, but that no localnet port names. `stated` is the network that the switch's subnet is known to be on.
     """
     mapped, column = host.mappings, host.column("other_config")
     if not localnets or not mapped.keys().isdisjoint(localnets):
@@ -76,19 +89,22 @@ def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], un
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
-    meant = list(mapped) if len(mapped) == 1 else get_close_matches(network, mapped, 1, 0.8) or list(unused) * (len(unused) == 1)
+    meant = stated if stated in mapped else similar_network(network, mapped)
+    if not usual and mapped:
+        sentence += f", only to {some_of(sorted(mapped))}"
     if not usual and (meant or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
-        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant[0] if meant else 'NETWORK'}")
-        sentence += f", only to {some_of(sorted(mapped))}" if mapped else ""
+        meant = meant or (min(mapped) if len(mapped) == 1 else "NETWORK")
+        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant}")
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), fix)
-    for misspelled in get_close_matches(network, unused, 1, 0.8):
+    if misspelled := similar_network(network, unused):
         renamed = {network if each == misspelled else each: bridge for each, bridge in mapped.items()}
         sentence += f", but one to {misspelled}, which no port names"
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, renamed))
     # A bridge that is already mapped would join two physical networks.
     bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
-    return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))
+    advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
+    return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
 
 
 def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind, northbound_fix
+from pyovn.catalogue.fault import Fix, Kind, northbound_fix
 
 
-def missing_localnet(switch: Row, record: str, networks: Collection[str]) -> Evidence:
-    """The fault of a switch that the rows show to be an uplink. The fix names a physical network only if the hosts map no other.
-    `record` is the switch as ovn-nbctl accepts it.
+def missing_localnet(switch: Row, record: str) -> Evidence:
+    """The fault of a switch that a gateway uses as its uplink. The rows show neither the physical network nor its VLAN, and the next hop
+    may also have been a VM. `record` is the switch as ovn-nbctl accepts it.
     """
-    network = min(networks) if len(networks) == 1 else ""
-    fix = northbound_fix("lsp-add-localnet-port", record, f"{switch.name}-{network or 'physical'}", network or "NETWORK")
+    words = ("ovn-nbctl", "lsp-add-localnet-port", record, f"{switch.name}-physical", "NETWORK")
+    fix = Fix(words, advice="with tag_request for a VLAN; if the next hop is a VM, add its port instead")
     return evidence_of(Kind.MISSING_LOCALNET, f"switch {switch.name} has no port to a physical network", switch, fix)
 
 

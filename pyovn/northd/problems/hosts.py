@@ -16,11 +16,12 @@ from typing import Any
 from pyovn.catalogue.acls import only_local_senders, receiver_groups, sender_groups
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fault import as_seen_on
-from pyovn.catalogue.hosts import Host, hosts_of, runs_controller, unmapped
+from pyovn.catalogue.hosts import Host, hosts_of, runs_controller, similar_network, unmapped
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere, without_remote_host
 from pyovn.catalogue.reports import Report, decode
 from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
+from pyovn.core.listing import some_of
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd import topology
@@ -219,8 +220,7 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalSwitchPort, ref)
     network = SwitchPortOptions.network_name(row.options) if row else ""
     if row and network and _CHASSIS(db, "") and not _NETWORKS(db, network):
-        unused = _unused(db, _NETWORKS(db, ""))
-        meant = _near(network, _NETWORKS(db, "")) or (unused[0] if len(unused) == 1 else "")
+        meant, unused = similar_network(network, _NETWORKS(db, "")), _unused(db, _NETWORKS(db, ""))
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
         remedy = f"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings={quote(network)}:BRIDGE"
         switch = topology.switch_of(db, ref)
@@ -228,6 +228,8 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
         if meant and meant not in mapped:
             fact, remedy = f"{fact}; did you mean {meant}?", nbctl("set", PORT, row.name, f"options:network_name={meant}")
+        elif unused:
+            fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port names"
         # A switch with several segments may have one without hosts.
         yield Problem(PORT, row.name, fact, remedy, is_idle=bool(mapped))
 
@@ -262,11 +264,6 @@ def _mapping_remedy(db: Engine, report: Report, chassis: str | None) -> str:
         return as_seen_on(host.title, fault.remedy[0]) if fault else ""
     problems = (problem for ref in db.find(LogicalSwitchPort, "name", port) for problem in physical(db, ref))
     return next((problem.remedy for problem in problems if problem.remedy.startswith("ovn-nbctl")), "")
-
-
-def physical_networks(db: Engine) -> set[str]:
-    """The physical networks that any host maps to a bridge."""
-    return set(_NETWORKS(db, ""))
 
 
 def has_hosts(db: Engine) -> bool:

@@ -13,7 +13,7 @@ from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import bfd_without_host, missing_localnet
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.northd.problems.hosts import ROUTER_PORT, all_hosts, physical_networks, problem_of
+from pyovn.northd.problems.hosts import ROUTER_PORT, all_hosts, problem_of
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.router.route import is_link_local
 from pyovn.northd.router.static_routes import configured_route
@@ -61,7 +61,7 @@ def dead_end(db: Engine, ref: str) -> Iterator[Problem]:
     switch = topology.switch(db, ref)
     if switch and SwitchConfig.interconn_ts not in switch.other_config:
         if not any(topology.ports_of_type(db, ref, kind) for kind in _WAYS_OUT):
-            yield problem_of(db, missing_localnet(Row("Logical_Switch", switch.name, "ports", ref), ref, physical_networks(db)))
+            yield problem_of(db, missing_localnet(Row("Logical_Switch", switch.name, "ports", ref), ref))
 
 
 def session(db: Engine, ref: str) -> Iterator[Problem]:

@@ -133,7 +133,7 @@ def test_recreated_switch_of_a_tenant_gets_no_physical_network():
 
 def test_recreated_router_takes_no_address_that_a_machine_outside_may_have():
     (fix,) = asked(lab_with("lr-del r1"), "--no-preview vm1 1.1.1.1", ROUTER)["remedy"]
-    assert "r1-db" in fix and "172.16.0." not in fix
+    assert "r1-web" in fix and "172.16.0." not in fix
 
 
 def test_localnet_port_in_two_switches_leaves_the_one_without_an_uplink():
@@ -167,3 +167,38 @@ def test_unknown_answer_has_advice():
     lab.wait(20)
     answer = asked(lab, "vm1 vm2")
     assert answer["reached"] and not answer["certain"] and "pyovn doctor" in answer["advice"][0], answer
+
+
+def test_localnet_port_gets_no_physical_network_that_only_the_hosts_suggest():
+    """The switch may have had a VLAN, or its next hop may have been a VM."""
+    lab = lab_with("lsp-del outside-physical")
+    (fix,) = asked(lab, "vm1 1.1.1.1", "")["remedy"]
+    assert "outside-physical NETWORK  # with tag_request for a VLAN; if the next hop is a VM" in fix
+    assert "outside-physical NETWORK" in lab.sh("node1", "pyovn problems").out
+
+
+@pytest.mark.parametrize("other", ["physnet2", "storage"])
+def test_lost_mapping_does_not_move_a_switch_to_another_physical_network(other):
+    lab = lab_with("\n".join(f"node{number}# {SET}ovn-bridge-mappings={other}:br-ex" for number in (1, 2)))
+    for outside in ("", ROUTER):
+        (fix,) = asked(lab, "vm1 1.1.1.1", outside)["remedy"]
+        assert f"{other}:br-ex,physnet1:BRIDGE" in fix
+    assert "network_name=" not in lab.sh("node1", "pyovn problems").out
+
+
+def test_stated_router_shows_the_physical_network_that_a_port_should_name():
+    lab = lab_with("lsp-set-options outside-physical network_name=physnet2")
+    apply(lab, asked(lab, "vm1 1.1.1.1", ROUTER))
+    assert pings(lab, "1.1.1.1")
+
+
+def test_recreated_router_links_no_other_switch_with_vms_and_admits_its_guesses():
+    answer = asked(lab_with("lr-del r1"), "vm1 1.1.1.1")
+    assert "r1-web" in " ".join(answer["remedy"]) and "r1-db" not in " ".join(answer["remedy"])
+    assert any("do not show the old router port's addresses" in note for note in answer["notes"])
+
+
+def test_free_router_port_does_not_go_to_another_tenant_with_its_subnet():
+    lab = lab_with("lsp-del web-r1 -- ls-add twin -- lsp-add twin other -- lsp-set-addresses other '02:00:00:00:09:02 10.0.1.9'")
+    answer = asked(lab, "--no-hosts other vm2")
+    assert not answer["remedy"] and "seems meant for switch web" in answer["sentence"]

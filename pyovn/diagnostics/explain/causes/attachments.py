@@ -12,7 +12,7 @@ from pyovn.diagnostics.clouds.needs import Connect
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.new_links import mac_for, new_localnet
+from pyovn.diagnostics.explain.causes.new_links import known_segment, localnet_to, mac_for
 from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, unlinked, without_subnet
 from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, is_uplink, peer_of, sides_of, subnet_of
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -159,5 +159,6 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
     record, ports = question.record(switch), _router_ports(question, question.network.ports(switch.uuid))
-    cause = missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), record, ())
-    return replace(cause, remedy=(nbctl(*new_localnet(question, record, called(switch), ports)),))
+    cause = missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), record)
+    segment = known_segment(question, ports)
+    return replace(cause, remedy=(nbctl(*localnet_to(question, record, called(switch), segment)),)) if segment else cause

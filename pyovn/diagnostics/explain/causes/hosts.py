@@ -13,13 +13,14 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import owners
+from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.new_links import localnet_to
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
@@ -215,11 +216,20 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
         networks = {PortOptions.network_name(port.options): port.name for port in localnets}
         ports = (port for ports in physical_ports(question.network).values() for port in ports)
         unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
-        fault = unmapped(host, networks, all_hosts(question.network), unused)
+        fault = unmapped(host, networks, all_hosts(question.network), unused, _stated_network(question, switch, host))
         lost = [name for name in unused if any(_is_one_segment(question, name, other) for other in networks)]
         if fault and lost and len(networks) > 1:
             fault = _lost_segment(question, localnets[0], lost[-1], fault)
         yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
+
+
+def _stated_network(question: Question, switch: str, host: Host) -> str:
+    """The physical network of a host on which a stated router has an address in a subnet of a switch; empty unless there is one."""
+    network = question.network
+    used = [str(own) for _, own in network.routers(switch)] + [own for port in network.ports(switch, "") for own in ips_of(port)]
+    interfaces = [own for router in network.outside.router for own in router.interfaces]
+    stated = {joined(network, own.network) for own in interfaces if any(is_within(address, own.address) for address in used)}
+    return min((name for name in host.mappings if {joined(network, name)} == stated), default="")
 
 
 def _lost_segment(question: Question, sibling: LogicalPort, physical: str, cause: Evidence) -> Evidence:

@@ -31,6 +31,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.links import own_addresses
 from pyovn.diagnostics.network.view import bridge_mappings
+from pyovn.diagnostics.outside.leases import default_routes, with_options
 from pyovn.diagnostics.outside.machines import absent_from_segment
 from pyovn.diagnostics.outside.routers import external_gateways, is_provider_network, stated_gateways
 from pyovn.diagnostics.outside.segments import Segment, bridged, physical_ports
@@ -41,6 +42,10 @@ from pyovn.schemas.sb_settings import PortOptions
 
 LAST_PROPOSED = 254
 """A free address is searched downwards from this one of a subnet, because pools are usually filled from the bottom."""
+NEW_ROUTER_PORT = (
+    "the rows do not show the old router port's addresses: check that its neighbors use these, and expect a pause until they learn the "
+    "new MAC address; `pyovn why --history` finds the deleted row"
+)
 
 
 def unused_name(question: Question, table: type[Table], name: str) -> str:
@@ -65,21 +70,17 @@ def is_meant_as_uplink(question: Question, port: nb.LogicalRouterPort) -> bool:
     return is_uplink(question, port, {str(own) for _, own in router_addresses(question.network)})
 
 
-def new_localnet(question: Question, record: str, name: str, ports: Sequence[nb.LogicalRouterPort]) -> list[str]:
-    """Connect a switch to the physical network of these router ports. `record` and `name` are those of the switch."""
-    return localnet_to(question, record, name, _segment_for(question, ports) or ("", 0))
-
-
 def localnet_to(question: Question, record: str, name: str, segment: Segment) -> list[str]:
+    """Connect a switch to a segment. `record` and `name` are those of the switch."""
     physical, vlan = segment
     localnet = unused_name(question, nb.LogicalSwitchPort, f"{name}-{physical or 'physical'}")
     words = ["lsp-add-localnet-port", record, localnet, physical or "NETWORK"]
     return [*words, "--", "set", "Logical_Switch_Port", localnet, f"tag_request={vlan}"] if vlan else words
 
 
-def _segment_for(question: Question, ports: Sequence[nb.LogicalRouterPort]) -> Segment | None:
-    """The segment on which a stated router or another switch has the subnet of these ports. Otherwise the only physical network that the
-    hosts map, or the only one of them that no switch uses.
+def known_segment(question: Question, ports: Sequence[nb.LogicalRouterPort]) -> Segment | None:
+    """The segment on which a stated router or another switch has the subnet of these ports. The hosts' mappings are no evidence: they
+    show neither a VLAN nor that a switch is meant for a physical network.
     """
     network = question.network
 
@@ -92,8 +93,6 @@ def _segment_for(question: Question, ports: Sequence[nb.LogicalRouterPort]) -> S
     signs = (
         {(own.network, own.vlan) for own in interfaces if is_near(own.address.partition("/")[0])},
         {network.segment(port) for port in localnets if any(is_near(str(own)) for _, own in network.routers(port.datapath))},
-        {(name, 0) for name in mapped.keys() - {network.segment(port)[0] for port in localnets}},
-        {(name, 0) for name in mapped},
     )
     for segments in signs:
         if usable := sorted(each for each in segments if each[0] in mapped):
@@ -116,7 +115,7 @@ def link_to_new_switch(question: Question, port: nb.LogicalRouterPort) -> tuple[
     for row in sorted(ports, key=lambda row: row.name):
         words += "--", "lsp-add-router-port", name, unused_name(question, nb.LogicalSwitchPort, f"to-{row.name}"), row.name
     if all(is_meant_as_uplink(question, row) for row in ports):
-        words += "--", *new_localnet(question, name, name, ports)
+        words += "--", *localnet_to(question, name, name, known_segment(question, ports) or ("", 0))
     return name, words
 
 
@@ -148,8 +147,8 @@ def _deleted_router(question: Question, side: nb.LogicalSwitchPort) -> str:
 
 
 def lost_router_ports(question: Question, side: nb.LogicalSwitchPort, switch: Datapath, address: str, own: str) -> list[str]:
-    """Recreate the router port that a switch port names, with the other lost ports of its router, and with the router if that is gone
-    too. `address` is in the subnet of the switch, and `own` is the address that the port should have, if that is known.
+    """Recreate the router port that a switch port names, with the router if that is gone too, and with those of its other lost ports
+    that the question may need. `address` is in the subnet of the switch, and `own` is the port's address, if that is known.
     """
     subnet = subnet_on(question, switch, address)
     router = former_router(question, side, subnet)
@@ -164,10 +163,19 @@ def lost_router_ports(question: Question, side: nb.LogicalSwitchPort, switch: Da
     for other, its_switch in dangling_sides(question):
         former = former_router(question, other)
         is_own = former.uuid == router.uuid if former and router else is_called_after(wanted_by(other), deleted)
-        if is_own and wanted_by(other) not in words and (networks := _networks_on(question, its_switch, router)):
+        is_wanted = is_own and wanted_by(other) not in words and _may_be_on_path(question, its_switch)
+        if is_wanted and (networks := _networks_on(question, its_switch, router)):
             words += "--", "lrp-add", record, wanted_by(other), *_port_settings(question, its_switch, networks)
             words += _gateway(question, wanted_by(other), its_switch, router)
     return words
+
+
+def _may_be_on_path(question: Question, switch: Datapath) -> bool:
+    """Names are weak evidence of a port's router, so a fix links no switch with VMs that the question is not about."""
+    network, ends = question.network, (question.start.port, question.goal.port)
+    if network.localnets(switch.uuid) and None in ends:
+        return True
+    return not network.ports(switch.uuid, "") or any(end and end.datapath == switch.uuid for end in ends)
 
 
 def _record(question: Question, router: nb.LogicalRouter) -> str:
@@ -251,6 +259,8 @@ def _expected_addresses(question: Question, switch: Datapath, router: nb.Logical
         other = northbound.row(nb.LogicalRouter, network.datapath(datapath).northbound)
         if other and not stated_gateways(network, switch.uuid):
             yield from (route.nexthop for route in routes_of(question, other))
+    for _, row in with_options(network, network.ports(switch.uuid)):
+        yield from (hop for _, hop in default_routes(row.options))
     for port in network.ports(switch.uuid):
         if port.name in network.guests and ips_of(port):
             yield from (route.via for route in network.guests[port.name].routes)

@@ -13,6 +13,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import EnableRouter
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.explain.causes.new_links import (
+    NEW_ROUTER_PORT,
     former_router,
     is_meant_as_uplink,
     link_to_new_switch,
@@ -34,7 +35,7 @@ from pyovn.diagnostics.explain.causes.router_rows import (
 )
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, is_within
-from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, place, set_port
+from pyovn.diagnostics.network.words import Command, atom, called, nbctl, nearest, place, set_port
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -106,8 +107,12 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
             decided, remedy = Row("Logical_Switch_Port", row.name, "type", row.uuid), nbctl("lsp-set-type", row.name, "router")
             return Evidence(f"{called(each)} has options:router-port, but not the type router", decided, (remedy,))
     name, router = called(switch), router_of(question, port)
-    remedy = nbctl("lsp-add-router-port", question.record(switch), f"{name}-{router.name if router else port.name}", port.name)
     decided = Row("Logical_Switch", name, "ports", switch.northbound)
+    # Tenants may have the same subnet.
+    namesakes = [each for each in question.network.switches() if is_called_after(port.name, each.name) and not question.routers(each)]
+    if namesakes and switch.uuid not in [each.uuid for each in namesakes]:
+        return Evidence(f"switch {name} has no router; {port.name} has its subnet, but seems meant for {place(namesakes[0])}", decided)
+    remedy = nbctl("lsp-add-router-port", question.record(switch), f"{name}-{router.name if router else port.name}", port.name)
     return Evidence(f"switch {name} has no port for the router port {port.name}", decided, (remedy,))
 
 
@@ -166,7 +171,8 @@ def dangling(question: Question, side: nb.LogicalSwitchPort, address: str, *, ow
     free = [row.name for row in free_ports(question) if covers(row, address)]
     if free or not name or binding is None:
         return _misnamed(side, set_port(side.name, "options:router-port", [*nearest(name, free, 0.5), *free, "ROUTERPORT"][0]))
-    return _misnamed(side, nbctl(*lost_router_ports(question, side, question.network.datapath(binding.datapath), address, own)))
+    words = lost_router_ports(question, side, question.network.datapath(binding.datapath), address, own)
+    return _misnamed(side, Command(nbctl(*words), words, notes=(NEW_ROUTER_PORT,)))
 
 
 def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datapath, subnet: Subnet, *, own: str = "") -> Evidence:
