@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.diagnostics.test_catalogue import faults, lab_with, pings, problems
+from tests.diagnostics.why.mistakes import NEW_LOCALNET
 from tests.diagnostics.why.small_network import type_in
 
 pytestmark = pytest.mark.long
@@ -52,13 +53,13 @@ def test_switch_without_vms_is_not_connected_to_a_physical_network(commands, que
 
 def test_snat_rule_shows_that_a_switch_is_an_uplink():
     answer = why(lab_with("lsp-del outside-physical -- lr-route-del r1"), "vm1 172.16.0.254")
-    assert answer["remedy"] == ["ovn-nbctl lsp-add-localnet-port outside outside-physnet1 physnet1"]
+    assert answer["remedy"] == [NEW_LOCALNET]
 
 
 def test_uplink_is_not_connected_to_an_arbitrary_one_of_several_physical_networks():
     mappings = "node1# ovs-vsctl add-br br-2 -- set Open_vSwitch . external_ids:ovn-bridge-mappings=admin:br-2,physnet1:br-ex"
     answer = why(lab_with(f"{mappings}\nlsp-del outside-physical"), "vm1 internet")
-    assert answer["remedy"] == ["ovn-nbctl lsp-add-localnet-port outside outside-physical NETWORK"]
+    assert answer["remedy"] == [NEW_LOCALNET]
 
 
 @pytest.mark.parametrize("vip", ["10.0.2.9", "10.96.0.9"])

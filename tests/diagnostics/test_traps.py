@@ -30,7 +30,7 @@ def test_router_that_is_cut_off_from_its_uplink_is_reported(mistake, words):
     lab = lab_with(mistake)
     (problem,) = problems(lab)
     assert words in problem["text"] and not pings(lab, "1.1.1.1")
-    type_in(lab, f"node1# {problem['fix'].replace('HOST', 'node1')}")
+    type_in(lab, f"node1# {problem['fix'].replace('HOST', 'node1').replace('NETWORK', 'physnet1')}")
     assert pings(lab, "1.1.1.1") and problems(lab) == []
 
 

@@ -10,6 +10,10 @@ PING_IN = "outside# ping -c 2 -W 1 172.16.0.2"
 PING_VM3 = "node1# ip netns exec vm1 ping -c 2 -W 1 10.0.5.3"
 LEASE = "node1# ip netns exec vm1 ip addr flush dev vm1 && ip netns exec vm1 dhclient vm1"
 GET = "node1# ip netns exec vm1 curl http://10.0.9.9:80/"
+NEW_LOCALNET = (
+    "ovn-nbctl lsp-add-localnet-port outside outside-physical NETWORK"
+    "  # with tag_request for a VLAN; if the next hop is a VM, add its port instead"
+)
 
 
 class Mistake(NamedTuple):
@@ -362,9 +366,9 @@ MISTAKES = (
         "no localnet port",
         "lsp-del outside-physical",
         "switch outside has no port to a physical network",
-        "ovn-nbctl lsp-add-localnet-port outside outside-physnet1 physnet1",
+        NEW_LOCALNET,
         question="vm1 internet",
-        works=PING_OUT,
+        works="",
     ),
     # Mistakes in ACLs
     Mistake(
