@@ -202,3 +202,9 @@ def test_free_router_port_does_not_go_to_another_tenant_with_its_subnet():
     lab = lab_with("lsp-del web-r1 -- ls-add twin -- lsp-add twin other -- lsp-set-addresses other '02:00:00:00:09:02 10.0.1.9'")
     answer = asked(lab, "--no-hosts other vm2")
     assert not answer["remedy"] and "seems meant for switch web" in answer["sentence"]
+
+
+def test_missing_next_hop_beside_vms_may_be_a_missing_localnet_port():
+    lab = lab_with("lsp-del outside-physical -- lsp-add outside other -- lsp-set-addresses other '02:00:00:00:09:02 172.16.0.9'")
+    answer = asked(lab, "vm1 1.1.1.1", "")
+    assert "switch outside has no port to a physical network" in answer["sentence"] and "localnet" not in " ".join(answer["remedy"])

@@ -22,6 +22,7 @@ from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -144,6 +145,17 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
     rows, taken = _router_ports(question, others), {str(own.ip) for _, own in question.routers(switch)}
     return not switch.is_router and 0 < len(rows) == len(others) and all(is_uplink(question, row, taken) for row in rows)
+
+
+def with_missing_uplink(question: Question, switch: Datapath, fact: str) -> str:
+    """`fact` about a missing next hop, extended if a gateway's switch leads to no physical network. Its VMs leave open whether that is
+    intended.
+    """
+    network = question.network
+    has_gateways = any(PortOptions.chassis_redirect_port(port.options) for port, _ in network.routers(switch.uuid))
+    if question.goal.port or not has_gateways or switch.uuid in physical_ports(network) or network.remote_ports(switch.uuid):
+        return fact
+    return f"{fact}, and switch {called(switch)} has no port to a physical network"
 
 
 def _router_ports(question: Question, sides: list[LogicalPort]) -> list[nb.LogicalRouterPort]:

@@ -13,6 +13,7 @@ from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import (
     lacks_localnet,
     unattached,
+    with_missing_uplink,
     without_localnet,
     without_router,
 )
@@ -194,7 +195,8 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         hop = text_of(step.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
         if cause := missing_router(question, last.datapath, hop, is_next_hop=hop != leg.seen_destination):
             return cause
-    return Evidence(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
+    fact = with_missing_uplink(question, last.datapath, f"no port of switch {name} has the MAC address {mac}")
+    return Evidence(fact, Row("Logical_Switch", name, "ports", last.datapath.northbound))
 
 
 def _other_mac(side: LogicalPort, port: LogicalPort) -> Evidence:

@@ -11,7 +11,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import guest_addresses, ips_of, owners
 from pyovn.diagnostics.explain.causes import route_commands as commands
-from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
+from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, with_missing_uplink, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
@@ -148,7 +148,7 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if hop != address and is_on_link and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
     if chosen := chosen_hop(question, leg, here):
-        return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
+        return replace(chosen, sentence=with_missing_uplink(question, beyond, f"no port has the address {chosen.sentence}"))
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = cause.is_lost and not cause.remedy
     if not is_nobody:
