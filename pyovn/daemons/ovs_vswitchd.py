@@ -37,6 +37,8 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     remote = process.options.operands[0] if process.options.operands else f"unix:{process.paths.rundir}/db.sock"
     replica = process.replica(vswitch, remote, lock=LOCK)
     replica.reconnect.probe_every("")
+    # A restarted database lacks the ephemeral columns. ovn-controller needs `datapath_id` and `bfd_status`, so do not back off.
+    replica.reconnect.max_backoff_s = replica.reconnect.min_backoff_s
     switch = Switch(replica)
     switch.ofproto.epoch_s = process.world.now_ms() / 1000 - process.loop.now()
     process.loop.add(attach(switch))

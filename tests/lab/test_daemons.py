@@ -92,6 +92,15 @@ def test_database_server_restarts_from_its_compacted_file(net):
     assert net.vms["vm1"].ping(net.vms["vm2"])
 
 
+def test_switch_tries_to_reach_its_database_every_second(net, caplog):
+    """A restarted database lacks the ephemeral columns, and ovn-controller answers no packet until the switch has written them again."""
+    caplog.set_level("INFO", "reconnect")
+    net.stop("node2", "ovn-controller")
+    net.must("node2", "ovs-appctl -t ovsdb-server ovsdb-server/remove-remote punix:db.sock")
+    net.wait(20)
+    assert caplog.text.count("db.sock: connection attempt failed") >= 20
+
+
 def test_power_cut_can_lose_unsynced_commits(net):
     durable = '["OVN_Northbound", {"op": "commit", "durable": true}]'
     net.must("node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost")
