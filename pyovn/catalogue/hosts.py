@@ -81,6 +81,8 @@ def unmapped(
         return None
     if "" in localnets:
         localnets = {"": localnets[""]}
+    if len(localnets) > 1 and (similar := [name for name in sorted(localnets) if similar_network(name, unused)]):
+        return _misspelled_mapping(host, similar[0], localnets[similar[0]], unused)
     if len(localnets) > 1:
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
         sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
@@ -97,14 +99,19 @@ def unmapped(
         meant = meant or (min(mapped) if len(mapped) == 1 else "NETWORK")
         fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant}")
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), fix)
-    if misspelled := similar_network(network, unused):
-        renamed = {network if each == misspelled else each: bridge for each, bridge in mapped.items()}
-        sentence += f", but one to {misspelled}, which no port names"
-        return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, renamed))
+    if similar_network(network, unused):
+        return _misspelled_mapping(host, network, port, unused)
     # A bridge that is already mapped would join two physical networks.
     bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
+
+
+def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Evidence:
+    misspelled = similar_network(network, unused)
+    renamed = {network if each == misspelled else each: bridge for each, bridge in host.mappings.items()}
+    sentence = f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, which no port names"
+    return evidence_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
 
 
 def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, doubt
+from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.links import has_gateway
@@ -23,6 +24,8 @@ SMALL_PACKET = 104
 def doubtful_router_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     for narrow, fact, boxes in marked_ports(network, journey, _tiny_mtu):
         yield doubt(fact, boxes, fate=Fate.PERHAPS_LOST, row=Row("Logical_Router_Port", narrow.name, "options"))
+    for shared, fact, boxes in marked_ports(network, journey, _in_several_routers):
+        yield doubt(fact, boxes, fate=Fate.PERHAPS_LOST, row=Row("Logical_Router_Port", shared.name, "name"))
     for step in journey.steps:
         side = network.port_at(step.fields[OUTPORT]) if network.localnet_at(step.fields[INPORT]) else None
         if side and (port := network.peer(side)) and _lacks_gateway(network, side, port):
@@ -36,6 +39,14 @@ def _tiny_mtu(network: ReadNetwork, port: LogicalPort) -> str:
     # ovn-northd also applies a value below the setting's range.
     mtu = whole_number(row.options.get(RouterPortOptions.gateway_mtu, "")) if row else 0
     return f"{port.name} has gateway_mtu={mtu}, which even a ping may exceed" if 0 < mtu < SMALL_PACKET else ""
+
+
+def _in_several_routers(network: ReadNetwork, port: LogicalPort) -> str:
+    row = network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
+    routers = network.northbound.where(nb.LogicalRouter, "ports", row.uuid, columns="name") if row else []
+    if len(routers) < 2:
+        return ""
+    return f"{port.name} is in the routers {some_of(sorted(each.name for each in routers))}, and it is undefined which of them gets it"
 
 
 def _lacks_gateway(network: ReadNetwork, side: LogicalPort, port: LogicalPort) -> bool:

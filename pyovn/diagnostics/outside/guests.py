@@ -83,8 +83,19 @@ def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
             for lease in leases(network, switch, number):
                 if any(map(lease.subnet.covers, addresses_in(port.addresses))):
                     routes += lease.routes
+            routes += [(subnet, ON_LINK) for subnet in _likely_subnets(port, routes, near)]
             tables.append((exactly([number]).ranges(), None, sorted(routes, key=lambda route: -route[0].mask)))
     return tables
+
+
+def _likely_subnets(port: LogicalPort, routes: list[tuple[PortAddress, int]], routers: Sequence[PortAddress]) -> Iterator[PortAddress]:
+    """The usual subnets of a VM whose router is gone. No row has their size any more, but the VM still reaches its neighbors directly."""
+    hops = {hop for _, hop in routes} - {own.ip for own in routers}
+    for own in addresses_in(port.addresses):
+        subnet = address_of(f"{own}/{64 if own.ipv6 else 24}")
+        is_known = any(hop == ON_LINK and prefix.covers(own) for prefix, hop in routes)
+        if not is_known and any(hop & subnet.mask == subnet.ip & subnet.mask for hop in hops):
+            yield subnet
 
 
 @remembered

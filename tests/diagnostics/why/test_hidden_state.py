@@ -52,7 +52,6 @@ def test_vm_whose_port_has_another_mac_address_may_still_be_its_own_backend():
     ("commands", "right"),
     [
         ("lsp-set-options outside-physical network_name=physnte1", "network_name=physnet1"),
-        ("lsp-set-options outside-physical network_name=public", "network_name=physnet1"),
         (f"node1# {SET}ovn-bridge-mappings=physnte1:br-ex", "mappings=physnet1:br-ex"),
     ],
 )

@@ -208,3 +208,25 @@ def test_missing_next_hop_beside_vms_may_be_a_missing_localnet_port():
     lab = lab_with("lsp-del outside-physical -- lsp-add outside other -- lsp-set-addresses other '02:00:00:00:09:02 172.16.0.9'")
     answer = asked(lab, "vm1 1.1.1.1", "")
     assert "switch outside has no port to a physical network" in answer["sentence"] and "localnet" not in " ".join(answer["remedy"])
+
+
+def test_vm_with_a_stated_route_reaches_its_neighbor_without_its_router():
+    lab = lab_with("lsp-set-type web-r1 localnet")
+    assert pings(lab, "10.0.1.3") and asked(lab, "vm1 vm3", GUEST.replace("vm2", "vm1").replace("10.0.2.", "10.0.1."))["reached"]
+
+
+def test_path_through_a_port_of_two_routers_is_unknown():
+    lab = lab_with("lr-add r2\nnode1# ovn-nbctl add Logical_Router r2 ports $(ovn-nbctl get Logical_Router_Port r1-db _uuid)")
+    answer = asked(lab, "vm1 vm2")
+    assert not (answer["reached"] and answer["certain"]), answer
+
+
+@pytest.mark.parametrize(("mapped", "words"), [("rackk2", "physnet1:br-ex,rack2:br-ex"), ("other", "NETWORK:BRIDGE")])
+def test_switch_with_several_segments_gets_no_localnet_port_that_makes_a_loop(mapped, words):
+    lab = lab_with(
+        "lsp-set-options outside-physical network_name=rack1 -- lsp-add-localnet-port outside second rack2\n"
+        f"node1# {SET}ovn-bridge-mappings=physnet1:br-ex,{mapped}:br-ex\n"
+        f"node2# ovs-vsctl --may-exist add-br br-ex\nnode2# {SET}ovn-bridge-mappings=physnet1:br-ex,rack1:br-ex"
+    )
+    (fix,) = asked(lab, "--no-preview vm1 1.1.1.1")["remedy"]
+    assert words in fix

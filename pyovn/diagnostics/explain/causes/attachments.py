@@ -44,10 +44,14 @@ def cut_off(question: Question, leg: Leg) -> Evidence | None:
     is_linked = all((row := peer_of(question, side)) and row.networks for side in sides_of(question, port.datapath))
     if is_linked and any(gateway.covers(wanted) for gateway in external_gateways(question.network, port.datapath)):
         return None
-    for _, own in question.network.routers(port.datapath):
-        # A host address of another subnet serves all VMs of the switch through routes.
-        if own.covers(wanted) or (own.ipv6 == wanted.ipv6 and not own.has_subnet and not is_within(str(own), str(subnet_of(address)))):
+    for side, own in question.network.routers(port.datapath):
+        if own.covers(wanted):
             return None
+        # A host address serves the VMs through routes. Without any, one of their subnet has probably lost its prefix length.
+        if own.ipv6 == wanted.ipv6 and not own.has_subnet:
+            routes = question.northbound.where(nb.LogicalRouterStaticRoute, "output_port", side.name)
+            if routes or not is_within(str(own), str(subnet_of(address))):
+                return None
     return without_router(question, port, address)
 
 

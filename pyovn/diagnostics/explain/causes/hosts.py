@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
+from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, similar_network, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
@@ -217,8 +217,11 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
         ports = (port for ports in physical_ports(question.network).values() for port in ports)
         unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
         fault = unmapped(host, networks, all_hosts(question.network), unused, _stated_network(question, switch, host))
+        # A host that maps two networks of one switch on one segment makes a loop.
+        attached = [each.mappings.keys() for each in all_hosts(question.network) if not each.mappings.keys().isdisjoint(networks)]
         lost = [name for name in unused if any(_is_one_segment(question, name, other) for other in networks)]
-        if fault and lost and len(networks) > 1:
+        lost = [name for name in lost if not any(name in mapped for mapped in attached)]
+        if fault and lost and len(networks) > 1 and not any(similar_network(name, unused) for name in networks):
             fault = _lost_segment(question, localnets[0], lost[-1], fault)
         yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
 
