@@ -19,7 +19,7 @@ from pyovn.diagnostics.endpoints.groups import find_groups
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.reach.space import subtract
 from pyovn.logical.tables import LONGEST
-from pyovn.ovsdb.row import table_schema, tables_of
+from pyovn.ovsdb.row import schema_of, table_schema, tables_of
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.client.database_copy import read_database
 from pyovn.schemas import nb, sb
@@ -42,11 +42,17 @@ def longer_pipeline():
     """Let the lab's southbound database take the flows of a longer pipeline."""
     tables = table_schema(sb.LogicalFlow).columns["table_id"].type.key
     before = tables.high
-    force_setattr(tables, "high", LONGEST - 1)
+
+    def limit(high):
+        force_setattr(tables, "high", high)
+        # Clients get the schema as a cached text.
+        vars(schema_of(sb)).pop("text", None)
+
+    limit(LONGEST - 1)
     try:
         yield
     finally:
-        force_setattr(tables, "high", before)
+        limit(before)
 
 
 def _database(lab, name):

@@ -24,6 +24,15 @@ def test_gateway_that_has_moved_without_an_announcement_is_doubted_until_its_bri
     assert lab.sh("node2", question).status == 0
 
 
+@pytest.mark.xfail(strict=True, reason="no database shows that a machine outside still remembers a router's former MAC address")
+def test_router_with_an_unannounced_new_mac_address_is_not_reached_for_certain():
+    lab = lab_with("set Logical_Router r1 options:disable_garp_rarp=true")
+    assert lab.sh("outside", "ping -c 1 -W 1 172.16.0.1").status == 0
+    lab.must("node1", "ovn-nbctl --wait=hv set Logical_Router_Port r1-outside mac='\"02:00:00:00:09:4c\"'")
+    works = lab.sh("outside", "ping -c 1 -W 1 172.16.0.1").status == 0
+    assert works or lab.sh("node1", "pyovn why --no-preview 172.16.0.254 172.16.0.1").status != 0
+
+
 def test_gateway_mtu_that_no_packet_fits_is_named():
     lab = lab_with("set Logical_Router_Port r1-web options:gateway_mtu=24")
     answer = why(lab, "vm1 vm2")

@@ -16,7 +16,8 @@ from pyovn.cli.why import preview
 from pyovn.diagnostics.explain.survey import SurveyTerms
 from pyovn.diagnostics.policy import difference
 from pyovn.diagnostics.policy.consequences import NOT_EXAMINED
-from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.policy.matched_traffic import MatchedTraffic
+from pyovn.diagnostics.reach.traffic import describe
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 
@@ -154,8 +155,9 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
 @pytest.mark.parametrize(
     ("commands", "protocols"),
     [
-        ("acl-add db to-lport 9 'ip4 && tcp.dst == {22, 80}' drop", "tcp"),
-        ("acl-add db to-lport 9 'udp.src < 2000' drop -- lr-policy-add r1 9 '(tcp && ip4.src == 10.0.1.2)' drop", "tcp udp"),
+        ("acl-add db to-lport 9 'ip4 && tcp.dst == {22, 80}' drop", "tcp/22,80"),
+        ("acl-add db to-lport 9 'udp.src < 2000' drop -- lr-policy-add r1 9 '(tcp && ip4.src == 10.0.1.2)' drop", "all"),
+        ("acl-add db to-lport 9 'udp.src < 2000' drop -- acl-add db to-lport 8 '(tcp && ip4.src == 10.0.1.2)' drop", "tcp udp"),
         ("acl-add db to-lport 9 'tcp.dst == 22 || icmp' drop", "all"),
         ("acl-add db to-lport 9 '!(tcp.dst == 22)' drop", "all"),
         ("acl-add db to-lport 9 tcp allow-related", "all"),
@@ -170,7 +172,7 @@ def test_preview_follows_only_the_protocols_that_the_changed_flows_require(net, 
     )
     found = previewed(net, commands)
     assert followed == {protocols}
-    monkeypatch.setattr(difference, "_affected_traffic", lambda *_: ALL)
+    monkeypatch.setattr(MatchedTraffic, "add", lambda self, match="": setattr(self, "is_all", True))
     assert found == previewed(net, commands)
 
 

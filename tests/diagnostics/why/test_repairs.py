@@ -230,3 +230,9 @@ def test_switch_with_several_segments_gets_no_localnet_port_that_makes_a_loop(ma
     )
     (fix,) = asked(lab, "--no-preview vm1 1.1.1.1")["remedy"]
     assert words in fix
+
+
+def test_sender_with_the_broadcast_address_of_its_router_port_gets_that_row():
+    lab = lab_with("set Logical_Router_Port r1-web networks='\"10.0.1.1/30\"'")
+    answer = asked(lab, "vm3 vm2")
+    assert "broadcast address of the router port r1-web" in answer["sentence"] and answer["row"]["column"] == "networks"

@@ -31,14 +31,14 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
     port = question.network.port(row.name) if row else None
     found = next(disabled(question, port, row), None) if port and row else None
-    return found or _misrouted(question, leg, last) or _unexplained(last)
+    return found or _misrouted(question, leg, last) or _unexplained(question, last)
 
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.seen_destination in ips_of(port)), None)
     if port is None or leg is question.back:
-        return only_for_snat(question, leg, last) or _unexplained(last)
+        return only_for_snat(question, leg, last) or _unexplained(question, last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
     cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
     return cause or Evidence(f"{leg.seen_destination} is {place(last.datapath)} itself, which answers only ping", row)
@@ -78,7 +78,7 @@ def dropped(question: Question, leg: Leg) -> Evidence:
         return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
     if last is None or not leg.resolved:
         return unanswered(question, leg)
-    return _misrouted(question, leg, last) or _unexplained(last)
+    return _misrouted(question, leg, last) or _unexplained(question, last)
 
 
 def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
@@ -97,13 +97,17 @@ def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evide
     return found
 
 
-def _unexplained(last: TraceStep) -> Evidence:
+def _unexplained(question: Question, last: TraceStep) -> Evidence:
     """The fallback cause, which names the logical flow."""
     if not last.uuid:
         return Evidence(f"{place(last.datapath)} has no flow for it")
     if last.stage == Stage.LR_IN_ARP_RESOLVE and destination_of(last) in last.match:
         fact = f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot translate to another"
         return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
+    has_own_source = last.stage == Stage.LR_IN_IP_INPUT and last.match.startswith("ip4.src == {")
+    if has_own_source and (row := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
+        fact = f"its source is the address or the broadcast address of the router port {row.name}, which has {', '.join(row.networks)}"
+        return Evidence(f"{place(last.datapath)} drops it, because {fact}", Row("Logical_Router_Port", row.name, "networks", row.uuid))
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
     return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)
