@@ -105,9 +105,9 @@ def _unexplained(question: Question, last: TraceStep) -> Evidence:
         fact = f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot translate to another"
         return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
     has_own_source = last.stage == Stage.LR_IN_IP_INPUT and last.match.startswith("ip4.src == {")
-    if has_own_source and (row := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
-        fact = f"its source is the address or the broadcast address of the router port {row.name}, which has {', '.join(row.networks)}"
-        return Evidence(f"{place(last.datapath)} drops it, because {fact}", Row("Logical_Router_Port", row.name, "networks", row.uuid))
+    if has_own_source and (port := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
+        fact = f"its source is the address or the broadcast address of the router port {port.name}, which has {', '.join(port.networks)}"
+        return Evidence(f"{place(last.datapath)} drops it, because {fact}", Row("Logical_Router_Port", port.name, "networks", port.uuid))
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
     return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)
