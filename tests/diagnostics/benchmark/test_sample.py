@@ -121,3 +121,24 @@ def test_history_names_the_deleted_localnet_port_that_bfd_needs():
 @pytest.mark.xfail(strict=True, reason="without hosts, a router on another switch of the physical network does not answer for its VIP")
 def test_northbound_file_alone_shows_the_way_to_the_vip_of_another_router():
     assert sites.build(2313).lab.sh("node1", "pyovn why --no-preview --nb=/etc/ovn/ovnnb_db.db m3-10 203.0.113.101 udp/53").status == 0
+
+
+@pytest.mark.xfail(strict=True, reason="a router of another zone is stated as a machine, but it replies through the transit switch")
+def test_router_of_another_zone_is_reached_through_the_physical_network():
+    site = sites.build(2509)
+    probe = Probe(site.wires.machines["m3-11"], None, "203.0.113.12", "icmp")
+    assert not site.works(probe) or tools.why(site, probe, on_hosts=False)["verdict"] != "no"
+
+
+@pytest.mark.xfail(strict=True, reason="with the databases of one zone, the test of a fix compares only that zone's traffic")
+def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
+    site = sites.build(2565)
+    own, other = (Probe(site.wires.machines[name], site.wires.machines["internet"], "1.1.1.1", "icmp") for name in ("m2-10", "m1-10"))
+    routes = site.rows("node2")["Logical_Router_Static_Route"].values()
+    (route,) = (row for row in routes if (row.ip_prefix, row.policy) == ("10.0.2.0/24", "src-ip"))
+    site.lab.must("node2", f"ovn-nbctl --wait=hv clear Logical_Router_Static_Route {route.uuid} policy")
+    answer, worked = tools.why_on(site, own, "node2", ""), site.works(other)
+    for command in answer["remedy"]:
+        site.lab.must("node2", command)
+    site.settle(1)
+    assert site.works(other) == worked or "10.0.1.10" in " ".join(answer["opens"])
