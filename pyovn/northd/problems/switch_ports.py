@@ -163,6 +163,9 @@ def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> I
         kept, own = (_holder(db, other), _holder(db, name)) if other != name else (None, None)
         if not kept or not own or (kept.kind != "router", other) > (own.kind != "router", name):
             continue
+        if kept.kind == "router" and address in own.ips:
+            # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses this one.
+            own = own._replace(ips=(*own.ips, "IP"))
         if fault := duplicate_fault(address, kept, own):
             problem = problem_of(db, fault)
             yield problem._replace(remedy="") if own.kind == "router" else problem

@@ -236,3 +236,8 @@ def test_sender_with_the_broadcast_address_of_its_router_port_gets_that_row():
     lab = lab_with("set Logical_Router_Port r1-web networks='\"10.0.1.1/30\"'")
     answer = asked(lab, "vm3 vm2")
     assert "broadcast address of the router port r1-web" in answer["sentence"] and answer["row"]["column"] == "networks"
+
+
+def test_problems_takes_no_address_from_a_vm_because_a_router_port_has_it_too():
+    out = lab_with("set Logical_Router_Port r1-web networks='\"10.0.1.3/24\"'").sh("node1", "pyovn problems").out
+    assert "lsp-set-addresses vm3 '02:00:00:00:01:03 IP'" in out
