@@ -5,16 +5,25 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.diagnostics.network import outside_model as model
+from pyovn.diagnostics.outside.file import parse_outside
 from pyovn.lab import load
+from pyovn.lab.ovn_tools.openflow import BridgeSocket
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
+from pyovn.programs.client.database_copy import read_database
+from pyovn.programs.services import saved_flows
+from pyovn.programs.services.authorities import Authorities
+from pyovn.runtime.certificates import is_revoked
+from pyovn.schemas import nb, sb
 from pyovn.vswitch.conntrack import entry, record
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.table import ESTABLISHED, track
 from pyovn.vswitch.datapath.actions import Ct, Nat
 from pyovn.vswitch.datapath.ebpf import old_slots
 from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
-from tests.vswitch.conntrack.frames import tcp
+from tests.northd.stores import Pair
+from tests.vswitch.conntrack.frames import NETWORK, tcp
 
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())
@@ -70,3 +79,93 @@ def test_established_connection_from_an_old_ebpf_map_accepts_any_tcp_sequence_nu
 
 def test_conntrack_map_keeps_its_name_and_record_size():
     assert RESTART["maps"][record.MAP_NAME][1] == record.RECORD.size
+
+
+@pytest.mark.parametrize(("layout", "convert", "has_windows"), [(5, old_slots.converted, False), (7, bytes, True)])
+def test_connections_in_the_ebpf_table_of_an_earlier_release_continue(layout, convert, has_windows):
+    """Commit bed2a76 encoded layout 5, and 79a55b08 layout 7, after a TCP handshake with SNAT and one UDP datagram."""
+    sample = json.loads((DATA / f"layout-{layout}.json").read_text())
+    now, v4, v6 = sample["now"], NETWORK[4], NETWORK[6]
+    stream, datagram = unpack(convert(bytes.fromhex("".join(sample["slots"]))), now)
+    assert (stream.original, stream.reply) == ((7, 4, 6, v4 + 1, v4 + 2, 40000, 80), (7, 4, 6, v4 + 2, v4 + 9, 80, 40000))
+    assert (stream.mark, stream.label, stream.assured, round(stream.expires - now)) == (2, 5 << 100 | 3, True, 432000)
+    assert (datagram.original, datagram.replied, round(datagram.expires - now)) == ((3, 6, 17, v6 + 1, v6 + 2, 5000, 53), False, 30)
+
+    tracker = Conntrack(checks_sequence=True)
+    entry.add(tracker, stream, now)
+
+    def is_established(sequence):
+        packet = Packet(tcp(4, 1, 2, (40000, 80), 16, seq=sequence, ack=7, size=9))
+        track(tracker, packet, Ct(7, nat=Nat("")), now)
+        return bool(packet.flow[slot.CT_STATE] & ESTABLISHED)
+
+    assert is_established(1000)
+    assert is_established(9_000_000) != has_windows
+
+
+def test_revocation_list_of_an_earlier_release_revokes_the_same_certificates(tmp_path):
+    """Commit 79a55b08 certified three hosts, revoked one, and replaced the certificate of another. The sample has no keys."""
+    for name, text in json.loads((DATA / "revocations.json").read_text()).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    authorities = Authorities(tmp_path)
+    verdicts = sorted((each.name, is_revoked(each, authorities.revocations())) for each in authorities.issued())
+    assert verdicts == [("removed", True), ("replaced", False), ("replaced", True), ("valid", False)]
+
+
+@pytest.mark.parametrize("name", ["outside.toml", "outside.json"])
+def test_outside_file_of_an_earlier_release_states_the_same_facts(name):
+    """`pyovn outside` of commit 08fa2767 printed the samples."""
+    interfaces = model.Interface("172.16.0.1/24", "physnet1"), model.Interface("fd00::1/64", "physnet2", vlan=20)
+    guest = model.Guest("vm1", ("172.16.0.99",), (model.Route("10.1.0.0/16", "172.16.0.1"),), listens=(80, 443), complete=True)
+    assert parse_outside(name, (DATA / name).read_text()) == model.Outside(
+        segment=(model.JoinedNetworks(("physnet1", "physnet2")),),
+        router=(model.Router("uplink", interfaces, (model.Route("10.0.0.0/16", "172.16.0.10"),), nat=True, complete=True),),
+        machine=(model.Machine("172.16.0.50", "physnet1", gateway="172.16.0.1"),),
+        guest=(model.Guest("a"), model.Guest("k8s-node1"), guest),
+        zone=(model.Zone("far", ("10.2.0.0/16",), symmetric=True),),
+    )
+
+
+def test_flows_that_an_earlier_release_saved_are_restored_from_their_messages(monkeypatch):
+    """`ovs-ctl save-flows` of commit 08fa2767 wrote the sample. Only the flow of OpenFlow 1.0 has no message, and must be parsed."""
+    net, parsed, parse_flow = load("hosts = ['host']"), [], saved_flows.parse_flow
+
+    def dial(remote, default_port):
+        stream = BridgeSocket(net.nodes["host"], remote)
+        stream.settimeout = lambda seconds: None
+        return stream
+
+    def parse_and_record(line):
+        parsed.append(line)
+        return parse_flow(line)
+
+    def dump(command):
+        return " ".join(net.must("host", f"ovs-ofctl -OOpenFlow15 {command} br0").split())
+
+    monkeypatch.setattr(saved_flows, "dial", dial)
+    monkeypatch.setattr(saved_flows, "parse_flow", parse_and_record)
+    net.must("host", "ovs-vsctl add-br br0")
+    assert saved_flows.restore("", DATA / "saved-flows") == []
+    assert parsed == ["table=5, actions=mod_vlan_vid:9,output:1"]
+    assert dump("--no-stats dump-flows") == (
+        "cookie=0x3e7, priority=900,icmp,in_port=1 actions=drop "
+        "table=3, idle_timeout=900, tun_metadata5=0x7 actions=meter:4,group:1 "
+        "table=4, ct_state=+new+trk,tcp actions=ct(commit,zone=2,nat(src=10.0.0.1)) "
+        "table=5, reset_counts actions=push_vlan:0x8100,set_field:4105->vlan_vid,output:1"
+    )
+    assert dump("dump-groups").endswith("group_id=1,type=select,bucket=bucket_id:0,weight:3,actions=output:1")
+    assert dump("dump-meters").endswith("meter=4 pktps bands= type=drop rate=10")
+    assert dump("dump-tlv-map").endswith("0xffff 0 8 tun_metadata5")
+
+
+def test_tunnel_keys_continue_after_the_positions_that_an_earlier_release_stored():
+    """The sample is a northbound backup of commit 08fa2767, with the positions 3 for datapaths, 2 for the router's ports, and 2 after
+    one lap for the switch's ports. The southbound database is new, so each row needs a new key.
+    """
+    stored, pair = read_database(nb, str(DATA / "key-positions.db")), Pair()
+    tables = nb.NBGlobal, nb.LogicalSwitch, nb.LogicalSwitchPort, nb.LogicalRouter, nb.LogicalRouterPort
+    pair.load(row for table in tables for row in stored.rows(table).values())
+    assert sorted(row.tunnel_key for row in pair.southbound(sb.DatapathBinding)) == [4, 5]
+    assert {row.logical_port: row.tunnel_key for row in pair.southbound(sb.PortBinding)} == {"a": 3, "b": 3}
+    assert [row.external_ids for row in pair.northbound(nb.LogicalSwitch)] == [{"ovn-last-tunnel-key": "3/1"}]
