@@ -147,9 +147,8 @@ def test_ipf_set_min_frag_and_max_nfrags_take_effect(hosts, ends):  # noqa: F811
     marker = datagram(4, bytes(5000), 12)
     send(ends[0], pieces(datagram(4, bytes(1200), 10), 900) + pieces(datagram(4, bytes(7000), 11)) + pieces(marker))
     assert whole(arriving(ends[1])) == marker
-    eventually(
-        lambda: "v4 frags too small: 1\n\tv4 frags overlapped: 0\n\tv4 frags purged: 4\n" in appctl(hosts, "a", "dpctl/ipf-get-status")
-    )
+    counts = "v4 frags too small: 1\n", "v4 frags overlapped: 0\n", "v4 frags purged: 4\n"
+    eventually(lambda: all(line in appctl(hosts, "a", "dpctl/ipf-get-status") for line in counts))
 
 
 def test_datagrams_are_reassembled_correctly_when_two_cpus_receive_their_fragments(hosts, ends):  # noqa: F811
