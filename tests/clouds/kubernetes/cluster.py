@@ -95,8 +95,15 @@ class Cluster:
     def collect_into(self, directory):
         """Run the manual's commands that collect the databases of all nodes. Returns the directory that they make."""
         (script,) = blocks("docs/reference/zones.md", "Collecting from Kubernetes")
-        self.control.sh(f"cd {directory}; set -o pipefail\n{script}")
-        return Path(directory, "zones")
+        zones = Path(directory, "zones")
+
+        def are_whole():
+            # On a busy machine, `kubectl exec` sometimes loses the beginning of the output, and still succeeds.
+            self.control.sh(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}")
+            return all(file.read_bytes().startswith(b"OVSDB JSON") and b'"tables"' in file.read_bytes() for file in zones.iterdir())
+
+        eventually(are_whole)
+        return zones
 
     def _collected(self):
         with tempfile.TemporaryDirectory() as directory:
