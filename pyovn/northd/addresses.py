@@ -6,10 +6,10 @@ MAC addresses are written in lower case with two digits per octet, and IPv6 addr
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from ipaddress import IPv4Interface, IPv6Address, ip_address, ip_interface
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.packet import address as numbers
 from pyovn.packet.address_list import parse_address_list
 
@@ -77,7 +77,7 @@ def parse_mac(text: str) -> str | None:
     return None if number is None else numbers.format_mac(number)
 
 
-@lru_cache(maxsize=65536)
+@clearable_cache(65536)
 def parse_network(text: str) -> Network | None:
     """Parse `IP` or `IP/LEN`; None for any other text."""
     if _IPV4.fullmatch(text):
@@ -96,7 +96,7 @@ def parse_network(text: str) -> Network | None:
     return Network(str(interface.ip), network.prefixlen, str(network.network_address), str(network.netmask), broadcast)
 
 
-@lru_cache(maxsize=65536)
+@clearable_cache(65536)
 def number_of(address: str) -> int:
     """An address of either family as a number."""
     return int.from_bytes(bytes(map(int, address.split(".")))) if _IPV4.fullmatch(address) else int(ip_address(address))
@@ -120,7 +120,7 @@ def _by_family(networks: list[Network]) -> tuple[tuple[Network, ...], tuple[Netw
     return tuple(networks) if not ipv6 else tuple(network for network in networks if not network.is_ipv6), ipv6
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def parse_addresses(text: str) -> Addresses | None:
     """Parse `MAC [IP…]` up to the first invalid IP address; None unless the text begins with a MAC address."""
     if usual := _MAC_AND_IPV4.fullmatch(text):

@@ -6,9 +6,9 @@ contain an address, the longest one applies.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.core.number import whole_number
 from pyovn.northd.addresses import Network, parse_network
 from pyovn.northd.router.networks import in_network
@@ -25,7 +25,7 @@ class Thresholds(NamedTuple):
 NEVER = Thresholds(0, ())
 
 
-@lru_cache(maxsize=1024)
+@clearable_cache(1024)
 def parse_thresholds(text: str) -> Thresholds:
     """Parse a list of thresholds. If any entry is invalid, ageing is disabled altogether."""
     others, networks = 0, []

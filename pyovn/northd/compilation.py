@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.caches import Turnover
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Allotments
 from pyovn.northd.contents import COLLECTIONS, MEMBERS
@@ -34,6 +35,7 @@ class Compilation:
             self.flows.saw(Change(table, uuid, None, rows[uuid]) for uuid in sorted(rows))
         self.allotments = Allotments(db, self.reconciler, southbound.rows(sb.LogicalFlow).values())
         self.deadlines = Deadlines()
+        self._turnover = Turnover()
 
     def saw(self, changes: list[Change]) -> bool:
         """Apply southbound changes. Returns False if this object must be rebuilt, because another client has rewritten the database."""
@@ -51,7 +53,9 @@ class Compilation:
         with stopwatches.FLOWS:
             self.flows.move(db.take(MEMBERS))
             for collection in COLLECTIONS:
-                self.flows.want(db.take(collection))
+                difference = db.take(collection)
+                self.flows.want(difference)
+                self._turnover.note(len(difference.lost), lambda: len(self.southbound.rows(sb.LogicalFlow)))
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:

@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from functools import lru_cache
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.northd import topology
 from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
 from pyovn.northd.flow import Problem, nbctl
@@ -297,7 +297,7 @@ def _excluded(text: str) -> Iterator[tuple[int, int]]:
         yield number_of(low.address), number_of(high.address)
 
 
-@lru_cache(maxsize=1024)
+@clearable_cache(1024)
 def _offered(pool: Pool) -> tuple[range, ...]:
     """The ranges of assignable addresses, in ascending order. The subnet's first address is reserved for its router."""
     network = parse_network(pool.subnet)

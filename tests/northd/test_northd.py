@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.northd.addresses import parse_network
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Update, by_uuid
@@ -44,6 +45,15 @@ def test_change_reruns_only_dependent_queries_and_writes_only_differences() -> N
     (change,) = pair.sb.take_changes()
     assert change.table is sb.PortBinding
     assert "switch_port" in ran and "switch_port_flows" not in ran
+
+
+def test_addresses_that_the_network_no_longer_has_leave_the_cache(monkeypatch) -> None:
+    monkeypatch.setattr("pyovn.core.caches.MIN_REMOVED", 0)
+    pair = Pair()
+    pair.load(NETWORK)
+    for number in range(60):
+        pair.say(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.1.{number}.1/24",)}))
+    assert parse_network.cache_info().currsize < 60
 
 
 def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -> None:

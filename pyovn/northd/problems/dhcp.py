@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from difflib import get_close_matches
-from functools import lru_cache
 from typing import Any
 
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS
 from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.lexer import LogicalError
@@ -25,7 +25,7 @@ OWN = ("server_mac", "dhcpv6_stateless")
 """Keys that configure ovn-northd and are not sent to clients."""
 
 
-@lru_cache(maxsize=1 << 10)
+@clearable_cache(1 << 10)
 def _fault(name: str, value: str, *, ipv6: bool) -> str:
     """The parser's error message for a DHCP option's value; "" if the value is valid."""
     call = f"put_dhcpv6_opts({name} = {value})" if ipv6 else f"put_dhcp_opts(offerip = 0.0.0.0, {name} = {value})"

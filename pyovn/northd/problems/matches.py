@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from functools import lru_cache
 from typing import Any, NamedTuple
 
 from pyovn.catalogue.upstream import NAMED, optional_groups
+from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, Compare
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
@@ -60,7 +60,7 @@ class _Read(NamedTuple):
     """The (field, port name) pairs for each comparison of `inport` or `outport` in the match."""
 
 
-@lru_cache(maxsize=1 << 12)
+@clearable_cache(1 << 12)
 def read(match: str) -> _Read:
     """Parse a match, and collect the ports that it names."""
     try:

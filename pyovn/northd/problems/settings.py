@@ -6,8 +6,9 @@ Unknown keys are not reported, because a CMS stores its own in the same columns.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache, partial
+from functools import partial
 
+from pyovn.core.caches import clearable_cache
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, some
@@ -26,7 +27,7 @@ _ELSEWHERE = {
 """For each map column, the key whose value another module checks and this module therefore skips."""
 
 
-@lru_cache(maxsize=1 << 12)
+@clearable_cache(1 << 12)
 def _fault(column: str, key: str, value: str) -> str:
     """The mistake in an entry of a map column (`Table.column`); empty if there is none."""
     return "" if key == _ELSEWHERE.get(column) else fault(_DECLARED[column], key, value)

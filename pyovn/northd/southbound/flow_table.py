@@ -8,10 +8,10 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping
-from functools import lru_cache
 from sys import intern
 from typing import Any
 
+from pyovn.core.caches import clearable_cache
 from pyovn.northd.corrections import corrections
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
@@ -451,6 +451,6 @@ def _uuid_of(identity: Identity) -> str:
     return uuid_of_text(f"Logical_Flow {stage.stage_name} {priority} {match} {actions} {meter} {port} {desc} {tracked}")
 
 
-@lru_cache(maxsize=65536)
+@clearable_cache(65536)
 def _bits(where: FlowTarget) -> int:
     return int.from_bytes(hashlib.blake2b(str(where).encode(), digest_size=16).digest())

@@ -5,8 +5,8 @@ the router's.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache
 
+from pyovn.core.caches import clearable_cache
 from pyovn.northd.addresses import Addresses, parse_addresses
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import NEXT, Flow
@@ -22,7 +22,7 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 NO_MAC = "00:00:00:00:00:00"
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def parse_proxy(text: str) -> Addresses | None:
     """Parse `[MAC] IP[/LEN]…`; None if the text is invalid. A missing MAC address is returned as all zeros."""
     if (with_mac := parse_addresses(text)) is not None:
