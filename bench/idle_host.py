@@ -28,6 +28,8 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb, vswitch
 
 VMS, SETTLE_S = 10, 10
+_PREPARE = 'mount -t sysfs sys /sys && ip link set lo up && exec "$@"'
+UNSHARE = "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", _PREPARE, "sh"
 COMMANDS = {
     "ovs-vsctl get": "ovs-vsctl --timeout=15 --if-exists get Interface vm1 ofport",
     "ovs-vsctl add-port": "ovs-vsctl --timeout=15 --no-wait --may-exist add-port br-int vm1 -- set Interface vm1 external_ids:iface-id=vm1",
@@ -141,9 +143,7 @@ def measure(programs: Path) -> dict[str, float]:
 
 
 def in_namespaces(programs: Path) -> dict[str, float]:
-    script = 'mount -t sysfs sys /sys && ip link set lo up && exec "$@"'
-    unshare = "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", script, "sh"
-    return json.loads(subprocess.check_output([*unshare, sys.executable, __file__, "--inside", str(programs)]))
+    return json.loads(subprocess.check_output([*UNSHARE, sys.executable, __file__, "--inside", str(programs)]))
 
 
 def main() -> None:
