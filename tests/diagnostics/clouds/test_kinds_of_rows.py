@@ -99,6 +99,14 @@ def test_no_network_policy_is_printed_unless_the_network_is_primary(role):
     assert_advice(closed_pod(role).why("192.168.0.3 192.168.0.4 tcp/5432"), "shop/closed", "in a MultiNetworkPolicy for shop/blue")
 
 
+def test_policy_that_blocks_one_of_two_backends_does_not_become_the_sentence_of_a_yes():
+    cloud = closed_pod("primary").add(port("blue", "shop.blue_shop_cache", "192.168.0.5", namespace="shop", pod="true"))
+    cloud.add("lb-add lb 10.96.0.5:80 192.168.0.4:80,192.168.0.5:80 -- ls-lb-add blue lb")
+    cloud.add("lr-add r -- lrp-add r rb 02:00:00:00:00:01 192.168.0.1/24 -- lsp-add-router-port blue br rb")
+    text = cloud.why("shop/web 10.96.0.5 tcp/80")
+    assert text.startswith("yes: shop/web reaches 10.96.0.5") and ", but only sometimes\n" in text and "kubectl apply" in text, text
+
+
 def test_network_policy_is_printed_for_a_primary_user_defined_network():
     assert '"kind":"NetworkPolicy"' in closed_pod("primary").why("shop/web shop/db tcp/5432")
 

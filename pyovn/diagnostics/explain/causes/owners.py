@@ -29,7 +29,9 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
         fix = cloud.fix_for(question.network, direct[0])
         advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *notes_of(direct))
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
-        found, remedy = replace(found, sentence=fix.sentence or found.sentence, owner=(owner,), advice=advice), fix.commands
+        # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its own sentence.
+        sentence = fix.sentence if fix.sentence and not found.reached else found.sentence
+        found, remedy = replace(found, sentence=sentence, owner=(owner,), advice=advice), fix.commands
     elif cloud is not None and subject:
         found = replace(found, owner=(f"{subject}, in {cloud.title}",))
     ports = [end.port.name for end in (question.start, question.goal) if end.port]
