@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of, lost_if
 from pyovn.catalogue.fault import Fix, Kind, Rebind, atom, northbound_fix
 from pyovn.catalogue.hosts import Host
-from pyovn.catalogue.placement import is_registered
+from pyovn.catalogue.placement import START_CONTROLLER, is_registered
 from pyovn.core.value import replace
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
@@ -80,6 +80,13 @@ def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
         predicate += "; if the VM runs on another host, requested-chassis is wrong"
     fix = interface_fix(device or "DEVICE", ids)._replace(host="" if device else wanted.partition(",")[0] or "its host")
     return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
+
+
+def stranded(port: Port, *, is_lost: bool = True) -> Evidence:
+    """The fault of a port that was in use when its chassis was removed."""
+    predicate = "is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
+    fix = Fix(tuple(START_CONTROLLER.split()), "its host")
+    return Evidence(f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix.line(),), lost_if(is_lost))
 
 
 def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence | None:

@@ -47,6 +47,12 @@ def test_references_to_missing_chassis_and_incomplete_rows_are_reported_with_a_f
     assert split(remedy)[0] == "ovs-vsctl" or can_be_typed(remedy)
 
 
+def test_port_whose_host_has_left_is_not_blamed_on_its_interface():
+    commands = "ovn-sbctl lsp-unbind vm1 -- lsp-bind vm1 hv2 -- set Port_Binding vm1 up=true\novn-sbctl chassis-del hv2"
+    fact, remedy = found(commands)["Logical_Switch_Port vm1"]
+    assert "the ovn-controller there has been stopped" in fact and remedy == "ovn-ctl start_controller  # on its host"
+
+
 @pytest.mark.parametrize(
     "commands",
     [

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.catalogue.ports import Port, unplugged
+from pyovn.catalogue.ports import Port, stranded, unplugged
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.northd.problems.hosts import awaits_renamed_host, has_hosts, is_bound, problem_of
+from pyovn.northd.problems.hosts import awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -46,7 +46,10 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
     if row.enabled is False and is_bound(db, row.name):
         yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
-        yield problem_of(db, unplugged(Port(row.name, row.options, title="the port")))
+        # A port that is released is marked as down. One whose chassis is removed stays up.
+        was_in_use = any(binding.up for binding in bindings_with(db, "logical_port", row.name))
+        port = Port(row.name, row.options, title="the port")
+        yield problem_of(db, stranded(port) if was_in_use else unplugged(port))
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pyovn.catalogue import ports
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.fault import northbound_fix
-from pyovn.catalogue.placement import START_CONTROLLER, changed_hostname, is_registered, unclaimed
+from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
 from pyovn.catalogue.reports import decode
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
@@ -22,7 +22,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
-from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, on_host, set_port
+from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, set_port
 from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb
@@ -113,8 +113,7 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
     elif wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
         yield _on_absent_host(question, port, row)
     elif is_stranded(question.network, port):
-        fact = f"{port.name} is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-        yield Evidence(fact, _of(row, "up"), (on_host(START_CONTROLLER, "its host"),), lost_if(needs_tunnel(question)))
+        yield ports.stranded(_subject(port, row), is_lost=needs_tunnel(question))
     else:
         yield _on_wrong_host(question, port, row) or _unplugged(question, port, row)
 
