@@ -10,7 +10,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
-from pyovn.core.listing import counted, some_of
+from pyovn.core.listing import counted
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
@@ -232,15 +232,15 @@ def _late_hosts(node: Node, names: list[str], fix: str = "ovn-ctl restart_contro
         if not GlobalOptions.enable_chassis_nb_cfg_update(top.options):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
         if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
-            yield _not_applied([name for name, reached in progress().items() if reached < wanted], f"below {wanted}", fix)
+            late = [name for name, reached in progress().items() if reached < wanted]
+            yield _not_applied(node.titles(late), f"below {wanted}", fix)
         elif ahead():
             node.system.sleep(SETTLING_S)
             if late := ahead():
-                yield _not_applied(late, "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix)
+                yield _not_applied(node.titles(late), "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix)
 
 
-def _not_applied(names: list[str], comparison: str, fix: str) -> Finding:
-    hosts = some_of(sorted(names))
+def _not_applied(hosts: str, comparison: str, fix: str) -> Finding:
     problem = f"ovn-controller on {hosts} has not applied the latest changes"
     return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"{fix}  # on {hosts}")
 

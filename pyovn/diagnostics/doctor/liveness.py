@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.hosts import runs_controller
-from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.fetch import with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.doctor.daemons import RECONNECTION_S, all_controllers
@@ -31,11 +30,11 @@ def other_hosts(node: Node) -> Iterator[Finding]:
     reasons = {host.name: doubtful_hosts(network).get(network.host_number(host.uuid)) for host in others}
     for reason, (problem, evidence) in _FINDINGS.items():
         if names := sorted(name for name in reasons if reasons[name] == reason):
-            hosts = some_of(names)
+            hosts = node.titles(names)
             yield Finding(problem.format(hosts), evidence, f"pyovn doctor  # on {hosts}")
     if unchecked := sorted(name for name, reason in reasons.items() if not reason and not is_alive(network, name)):
         evidence = "the southbound server shows no session of theirs, and nb_cfg has not been raised lately"
-        yield Note(f"nothing shows whether these hosts are alive: {some_of(unchecked)}", evidence, CHECK_COMMAND)
+        yield Note(f"nothing shows whether these hosts are alive: {node.titles(unchecked)}", evidence, CHECK_COMMAND)
     yield from all_controllers(node)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -10,6 +11,7 @@ from functools import cached_property, partial
 from typing import Any, TypeVar
 
 from pyovn.catalogue.hosts import Host, hosts_of
+from pyovn.core.listing import some_of
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.database.fetch import Fetch, typed
 from pyovn.diagnostics.database.rows import FetchedRows
@@ -463,6 +465,12 @@ class Node:
     @cached_property
     def all_chassis(self) -> list[Host]:
         return hosts_of(self.rows(sb.Chassis, "name hostname encaps other_config transport_zones"), self.rows(sb.Encap, "ip type"))
+
+    def titles(self, names: Iterable[str]) -> str:
+        """Some chassis as a list for a message. Their names may be UUIDs, so each is called by its host name, if that is unique."""
+        uses = Counter(host.title for host in self.all_chassis)
+        titles = {host.name: host.title for host in self.all_chassis if uses[host.title] == 1}
+        return some_of(sorted(titles.get(name, name) for name in names))
 
     @cached_property
     def chassis(self) -> Host:

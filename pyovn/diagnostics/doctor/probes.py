@@ -145,7 +145,7 @@ def _absent_neighbor(node: Node, tunnel: vswitch.Interface) -> Finding | None:
     neighbors = json.loads(node.system.run("ip", "-j", "neighbor", "show", "to", peer, "dev", route["dev"]))
     if all({"FAILED", "INCOMPLETE"}.isdisjoint(row.get("state", ())) for row in neighbors):
         return None
-    host = next((row.name for row in node.all_chassis if peer in row.ips), "that host")
+    host = next((node.titles([row.name]) for row in node.all_chassis if peer in row.ips), "that host")
     evidence = f"{'neighbor solicitations' if ':' in peer else 'ARP requests'} for it on {route['dev']} get no reply"
     fix = f"pyovn doctor  # on {host}; if it is healthy, compare its ovn-encap-ip with this address, and check the link between the hosts"
     return Finding(f"the tunnel peer {peer} is absent: its host is down, is cut off, or has another address", evidence, fix)

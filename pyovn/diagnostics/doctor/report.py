@@ -74,8 +74,9 @@ CHECKS = {
     "MAC tables": Check(mac_tables, Role.HOST),
     "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
     "certificates": Check(daemons.certificates, Role.ANY),
-    "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),
+    # The pings of this check find an absent peer, which the next check cannot tell from a firewall.
     "path MTUs": Check(probes.path_mtus, Role.PROBING_HOST),
+    "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),
     "next hops": Check(probes.next_hops, Role.PROBING_HOST),
 }
 """All checks by name. The daemons come first, because their faults cause others."""

@@ -133,7 +133,7 @@ def test_wrong_openflow_versions_are_not_blamed_on_ovn_controller():
 
 def test_probes_do_not_pass_without_the_southbound_database(lab):
     status, text = run(LabSystem(lab), "--probe", "--sb=unix:/ovnsb_db.sock")
-    assert status == 2 and "tunnel probes, path MTUs, next hops: unix:" in text, text
+    assert status == 2 and "path MTUs, tunnel probes, next hops: unix:" in text, text
     assert "No fault found" not in text and text.splitlines()[-1].startswith("Incomplete: "), text
 
 

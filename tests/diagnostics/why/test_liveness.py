@@ -68,6 +68,8 @@ def test_dead_gateway_makes_every_form_of_the_question_unknown_and_the_doctor_na
     assert why(net, "a b")[0] == 0
     doctor = net.sh("node1", "pyovn doctor")
     assert doctor.status == 1 and "node3 may be down" in doctor.out, doctor.out
+    net.must("node1", "ovn-sbctl set Chassis node3 hostname=rack7")
+    assert "pyovn doctor  # on rack7" in net.sh("node1", "pyovn doctor").out
     net.start("node3")
     net.wait(30)
     assert why(net, "a internet")[0] == 0
