@@ -123,7 +123,7 @@ class Catalog:
                 self._southbounds.remove(source)
                 self._note(str(error))
         if self._southbounds and sample:
-            self._note(f"no southbound database belongs to {zone.northbound.name}, so it is compiled here, and hosts are not examined")
+            self._note(f"no whole southbound file belongs to {zone.northbound.name}, so it is compiled here, and hosts are not examined")
         return None
 
 
