@@ -118,7 +118,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
         return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, f"match={atom(_respelled(broken.match))}"),))
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
-    if unseen := unseen_sender(question, chosen, row):
+    if unseen := unseen_sender(question, chosen, row, _need(question, leg, last, row) if row else None):
         return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
     if acl is None or row is None:
         return _by_default(question, leg, last)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.catalogue.acls import only_local_senders, sender_groups
 from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import Need
 from pyovn.catalogue.upstream import NAMED
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.explain.packet_trace import TraceStep
@@ -16,7 +17,7 @@ from pyovn.logical.parser import Scope, parse
 from pyovn.schemas import nb, sb
 
 
-def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None) -> Evidence | None:
+def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None, need: Need | None) -> Evidence | None:
     """The cause if such an ACL outranks the `dropping` one. None stands for `default_acl_drop`."""
     network, northbound = question.network, question.northbound
     sender, receiver = network.port_at(table.packet[INPORT]), network.port_at(table.packet[OUTPORT])
@@ -31,7 +32,7 @@ def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None)
         named = {group.name for group in groups}.intersection(sender_groups(acl))
         is_first = dropping is None or (acl.tier, -acl.priority) < (dropping.tier, -dropping.priority)
         if named and is_first and acl.action.startswith("allow") and _matches_with_all_members(question, table, acl.match):
-            return only_local_senders(acl, min(named))
+            return only_local_senders(acl, min(named), need)
     return None
 
 
