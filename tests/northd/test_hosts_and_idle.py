@@ -47,6 +47,15 @@ def test_references_to_missing_chassis_and_incomplete_rows_are_reported_with_a_f
     assert split(remedy)[0] == "ovs-vsctl" or can_be_typed(remedy)
 
 
+@pytest.mark.parametrize(
+    ("match", "is_reported"),
+    [("inport == @g && outport == @g", True), ("(inport == @g || outport == @g)", False), ("(outport == @g) || (inport == @g)", False)],
+)
+def test_acl_for_either_port_of_a_group_is_not_taken_for_one_between_its_members(match, is_reported):
+    problems = found(f"ovn-sbctl lsp-bind vm2 hv2\novn-nbctl pg-add g vm1 vm2 -- acl-add g to-lport 0 '{match}' drop")
+    assert any("only senders on the receiver's host" in fact for fact, _ in problems.values()) is is_reported
+
+
 def test_port_whose_host_has_left_is_not_blamed_on_its_interface():
     commands = "ovn-sbctl lsp-unbind vm1 -- lsp-bind vm1 hv2 -- set Port_Binding vm1 up=true\novn-sbctl chassis-del hv2"
     fact, remedy = found(commands)["Logical_Switch_Port vm1"]

@@ -10,9 +10,8 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.problems import with_readable_names
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem
-from pyovn.northd.problems.finder import shown
 from pyovn.programs.subcommands import graph
-from pyovn.schemas import nb, sb
+from pyovn.schemas import nb
 from tests.diagnostics.clouds import recorded_zone
 from tests.diagnostics.clouds.recorded_zone import Zone, rows_in
 
@@ -24,12 +23,6 @@ LXD, LXD_FORWARD = (Zone(RECORDINGS / f"lxd/databases/{number}", "central") for 
 
 def answer(zone, question):
     return json.loads(zone.why(f"--json {question}").text)
-
-
-def test_default_rule_of_an_lxd_acl_is_no_problem():
-    rows = [*rows_in(nb, LXD.file("nb")), *rows_in(sb, LXD.file("sb"))]
-    assert any(row.match == "(inport == @lxd_acl1 || outport == @lxd_acl1)" for row in LXD.rows(nb.ACL))
-    assert [problem for problem in shown(rows) if problem.table == "ACL"] == []
 
 
 def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
@@ -101,8 +94,8 @@ def test_json_has_the_command_of_the_cloud_in_owner_too():
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
     problems = [Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)]
-    named = with_readable_names(problems, scratch(nb, rows_in(nb, zone.file("nb"))))
-    assert name in [each.row for each in named] and [each.fact for each in named] == [each.fact for each in problems]
+    shown = with_readable_names(problems, scratch(nb, rows_in(nb, zone.file("nb"))))
+    assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
 
 
 def edit_northbound(monkeypatch, table, edit):
