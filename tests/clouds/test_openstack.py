@@ -427,7 +427,7 @@ def test_connections_survive_live_migration(site, cloud, shop):
 def test_connections_survive_a_restart_on_the_central_node(site, cloud, shop, command):
     with probes.lasting_traffic(shop.paths):
         cloud.central.sh(f"ovn-ctl {command}")
-        cloud.central.sync()
+        cloud.await_events()
     for client, address in shop.paths:
         site.reaches(client, address, "tcp/22")
 
@@ -437,7 +437,7 @@ def test_connections_survive_a_restart_on_each_host(site, cloud, shop, command):
     for host in cloud.hosts:
         with probes.lasting_traffic(shop.paths):
             host.sh(command)
-            cloud.central.sync()
+            cloud.await_events()
         for client, address in shop.paths:
             site.reaches(client, address, "tcp/22")
 

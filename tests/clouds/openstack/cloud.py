@@ -149,7 +149,15 @@ class OpenStack:
         hostname = self.central.hostname_of(f"cr-lrp-{port}")
         return next((host for host in self.hosts if host.hostname == hostname), None)
 
+    def _controllers(self, query=""):
+        return [agent for agent in self.api.call("GET", f"agents{query}") if "Controller" in agent["agent_type"]]
+
     def is_alive(self, host):
         """Whether Neutron reports the host's ovn-controller as alive."""
-        agents = self.api.call("GET", f"agents?host={host.hostname}")
-        return any(agent["alive"] for agent in agents if "Controller" in agent["agent_type"])
+        return any(agent["alive"] for agent in self._controllers(f"?host={host.hostname}"))
+
+    def await_events(self):
+        """Wait until Neutron has handled the southbound changes so far. While it lags, it takes the hosts for dead and gets slower."""
+        now = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+        self.central.sync()
+        eventually(lambda: all(agent["heartbeat_timestamp"].replace("T", " ") >= now for agent in self._controllers()))
