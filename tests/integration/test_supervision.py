@@ -116,7 +116,7 @@ def test_foreground_daemon_reports_readiness_and_logs_a_watchdog_traceback(manag
             manager.place.appctl("vlog/reopen")
         finally:
             daemon.send_signal(signal.SIGABRT)
-    assert "Fatal Python error: Aborted" in log.read_text() and "loop.py" in log.read_text()
+    assert "Fatal Python error: Aborted" in log.read_text() and "in run_program" in log.read_text()
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
