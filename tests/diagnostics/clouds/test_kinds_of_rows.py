@@ -66,6 +66,16 @@ def test_name_of_a_pod_means_its_port_on_the_primary_network(role, said):
     assert said in two_pods(role).why("shop/web db")
 
 
+def test_dead_next_hop_is_not_blamed_on_the_routers_port_for_another_subnet():
+    northbound = Northbound(
+        port("front", "vm", "10.0.0.5"),
+        "lr-add r -- lrp-add r v4 02:00:00:00:00:01 10.0.0.1/24 -- lrp-add r v6 02:00:00:00:00:02 2001:db8::1/64",
+        "lsp-add-router-port front to-v4 v4 -- lsp-add-router-port front to-v6 v6 -- lr-route-add r 198.51.100.0/24 10.0.0.253",
+    )
+    text = northbound.why("vm 198.51.100.1 tcp/22")
+    assert text.startswith("no: ") and "Logical_Router_Static_Route" in text and "v6" not in text, text
+
+
 def test_ambiguous_address_lists_the_names_in_dns():
     northbound = Northbound()
     for switch, name in (("red", "frontend"), ("blue", "backend")):

@@ -69,7 +69,9 @@ def missing_router(question: Question, switch: Datapath, address: str, *, is_nex
         is_own = is_gateway or _is_pinged(question, switch, address, former_router(question, side, subnet))
         cause = dangling(question, side, address, own=address if is_own else "")
         return cause if is_gateway else replace(cause, sentence=f"{fact}, and {cause.sentence}", remedy=cause.remedy if is_own else ())
-    for port in (port for _, port in sides if port and not _is_in(port, subnet)):
+    # A router may have a port for each subnet of a switch, as in Neutron.
+    served = [router_of(question, port) for _, port in sides if port and _is_in(port, subnet)]
+    for port in (port for _, port in sides if port and router_of(question, port) not in served):
         if is_gateway or (not port.networks and _is_pinged(question, switch, address, router_of(question, port))):
             cause = without_subnet(question, port, switch, subnet, own=address)
             return replace(cause, sentence=f"{fact}, and {cause.sentence}")
