@@ -7,6 +7,7 @@ from __future__ import annotations
 import gc
 import logging
 import os
+import signal
 import socket
 import subprocess
 from collections import Counter
@@ -37,6 +38,9 @@ def pytest_configure(config):
     config.option.loadscopereorder = False
     # With Python's default of 700 new objects, garbage collection takes about a tenth of the tests' time.
     gc.set_threshold(50_000, 4, 4)
+    # A shell's background job ignores SIGINT, and so would the programs that tests interrupt.
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_ignore_collect(collection_path, config):
