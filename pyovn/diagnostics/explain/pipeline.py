@@ -16,7 +16,7 @@ from pyovn.diagnostics.explain.twin_setup import connection_of
 from pyovn.diagnostics.explain.verdict import judged, undecided_by
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.twin.connection import Outcome, PacketTrace, connect
-from pyovn.diagnostics.twin.features import unmodelled
+from pyovn.diagnostics.twin.features import has_race, unmodelled
 from pyovn.diagnostics.twin.site import NoTwin
 
 _PACKETS = ("the request", "the reply", "the sender's second packet", "the receiver's second packet")
@@ -34,6 +34,9 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
     lines = tuple(f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), worst.traces))
     answer = replace(answer, pipeline=(*lines, "the connection works" if worst.is_open else _failure(worst)))
     results = {each.is_open for each in outcomes}
+    if answer.reached and results == {True} and any(has_race(attempts[0].network, journey) for journey in attempts[0].journeys):
+        sentence = "several hosts answer for the VIP with the router's MAC address, so it depends on which one physical switches learn"
+        return undecided_by(answer, Evidence(sentence))
     if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
         return answer
     on_path = (each.sentence for journey in attempts[0].journeys for each in unmodelled(attempts[0].network, journey))

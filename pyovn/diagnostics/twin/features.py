@@ -74,6 +74,7 @@ UNMODELLED = (
     (BETWEEN_HOSTS, GATEWAY_ROUTER, OWN_MAC),
 )
 """The engine does not model a path that has all features of one entry."""
+_RACE = {VIP_ON_VLAN, CENTRALIZED, ROUTER_MAC}
 _VIP_REGISTER = slot.REG0 + 4
 """A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the pipeline."""
 
@@ -102,6 +103,13 @@ def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
             row = next((each.row for each in features if each.row), None)
             remedy = tuple(dict.fromkeys(line for each in features for line in each.remedy))
             yield Evidence(sentence, row, remedy, Fate.UNKNOWN if names[0] in NOT_IN_TWIN else Fate.UNMODELLED, tuple(boxes))
+
+
+def has_race(network: ReadNetwork, journey: Journey) -> bool:
+    """Whether several hosts answer ARP or ND with the MAC address of a centralized router port. The switches then send the router's
+    traffic to the host that has answered last, and the twin's few orders of hosts cannot show that the right one always does.
+    """
+    return {feature.name for feature in _features(network, journey) if feature.boxes} >= _RACE
 
 
 def _features(network: ReadNetwork, journey: Journey) -> Iterator[Feature]:
