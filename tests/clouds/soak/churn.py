@@ -12,7 +12,8 @@ from tests.clouds.site import WORLD
 from tests.clouds.soak.cloud import SUBNETS, Place
 from tests.waiting import PATIENCE_S
 
-PAUSE_S = 5
+PAUSE_S = 1
+"""The time between two changes. With fewer changes, the daemons' caches are still filling at the end of an hour."""
 KEPT = 3
 """The number of passing tenants, and of passing guests."""
 
