@@ -19,6 +19,7 @@ from pyovn.diagnostics.endpoints.groups import find_groups
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.reach.space import subtract
 from pyovn.logical.tables import LONGEST
+from pyovn.ovsdb.engine import tabledata
 from pyovn.ovsdb.row import schema_of, table_schema, tables_of
 from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.client.database_copy import read_database
@@ -45,8 +46,10 @@ def longer_pipeline():
 
     def limit(high):
         force_setattr(tables, "high", high)
-        # Clients get the schema as a cached text.
-        vars(schema_of(sb)).pop("text", None)
+        # Earlier labs have cached the schema's texts, and the checks of its columns.
+        for name in ("text", "_canonical"):
+            vars(schema_of(sb)).pop(name, None)
+        tabledata._prototype.cache_clear()
 
     limit(LONGEST - 1)
     try:
