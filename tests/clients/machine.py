@@ -110,15 +110,15 @@ class Machine:
         self.cut_power()
         shutil.rmtree(self._folder)
 
-    def run(self, script):
+    def run(self, script, seconds=MAX_S):
         """Run a bash script in the machine's /root; it stops at the first failing command."""
         enter = ("nsenter", f"--target={self._init}", *NAMESPACES, "bash", "-ec", f"cd; {script}")
         words = self._within(self._cgroup / "tests", *enter)
-        return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=MAX_S)
+        return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds)
 
-    def sh(self, script):
+    def sh(self, script, seconds=MAX_S):
         """Run a script that must succeed; returns its output."""
-        done = self.run(script)
+        done = self.run(script, seconds)
         assert done.returncode == 0, f"{script}\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}\n{self._logs()}"
         return done.stdout
 

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -24,6 +25,7 @@ LAYER = Layer(
 INSTALL, BACKUP, UPGRADE = "docs/guides/install.md", "docs/guides/backup.md", "docs/guides/upgrade.md"
 MIGRATE, UNINSTALL = "docs/guides/migrate.md", "docs/guides/uninstall.md"
 SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
+COMPILATION_S = 1800
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
 PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
 OLDER = "sed -i '/^Package: pyovn$/,/^$/s/^Version: .*/Version: 26.3.0/' /var/lib/dpkg/status"
@@ -44,8 +46,11 @@ def checkout(machine, package):
 
 
 def type_in(machine, code):
-    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has already built it."""
-    return machine.sh(re.sub(r"make deb.*\n", "", "".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep")))
+    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has already built it.
+    Compiling takes minutes, so it has a test of its own.
+    """
+    script = "".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep").replace("PYOVN_COMPILED=1", "PYOVN_COMPILED=0")
+    return machine.sh(re.sub(r"make deb.*\n", "", script))
 
 
 def follow(machine, page, *headings):
@@ -96,6 +101,15 @@ def test_guide_for_pipx_works(checkout):
     back_up_and_restore(checkout)
     upgrade(checkout, "pipx or uv")
     uninstall(checkout, "pipx or uv")
+
+
+def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout):
+    download = ("/usr/bin/python3", "-m", "pip", "download", "-q", "--dest", checkout.path("/opt/wheels"))
+    subprocess.run([*download, "--constraint", ROOT / "requirements-dev.txt", "mypy", "librt"], check=True)
+    with_pipx, _, _ = blocks(INSTALL, "With pipx or uv")
+    checkout.sh(f"export PYOVN_OPT_LEVEL=0\n{with_pipx}", COMPILATION_S)
+    checkout.sh("ovn-ctl start_northd; ovn-nbctl --wait=sb ls-add sw0")
+    checkout.sh("grep -q __mypyc /proc/$(cat /run/ovn/ovn-northd.pid)/maps")
 
 
 def test_guides_for_venv_and_uv_work(checkout):
