@@ -255,6 +255,8 @@ def differences_in(folder: Path, lines: list[tuple[str, list[str]]]) -> Iterator
         for program, words in lines:
             theirs = flat(run(program, words))
             ours = flat(bench.run(program, *front(program), *words))
+            # pyovn adds a suggestion to upstream's message for an unknown command.
+            ours = ours._replace(err=re.sub(r"(?<=use --help for help) \(did you mean [^)]*\?\)", "", ours.err))
             if theirs != ours:
                 yield f"{program} {shlex.join(words)}", theirs, ours
 

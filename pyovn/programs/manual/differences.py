@@ -340,6 +340,7 @@ _PARTS = (
         "The output goes to a pipe that nobody reads any more",
         "The program ends at once, silently, with the exit status 141. Upstream's ovn-nbctl continues, and exits with 0.",
     ),
+    Entry("A command of a database tool is misspelled", "Upstream's message is followed by the similar commands, in parentheses."),
     Heading("OVN-TRACE"),
     Entry("A packet goes to a forwarding group", "The trace continues to one of its ports. Upstream's ends at `fwd_group`."),
     Entry(
