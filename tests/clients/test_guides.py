@@ -103,9 +103,10 @@ def test_guide_for_pipx_works(checkout):
     uninstall(checkout, "pipx or uv")
 
 
-def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout):
-    download = ("/usr/bin/python3", "-m", "pip", "download", "-q", "--dest", checkout.path("/opt/wheels"))
+def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout, tmp_path):
+    download = ("/usr/bin/python3", "-m", "pip", "download", "-q", "--dest", tmp_path / "wheels")
     subprocess.run([*download, "--constraint", ROOT / "requirements-dev.txt", "mypy", "librt"], check=True)
+    shutil.copytree(tmp_path / "wheels", checkout.path("/opt/wheels"), dirs_exist_ok=True)
     with_pipx, _, _ = blocks(INSTALL, "With pipx or uv")
     checkout.sh(f"export PYOVN_OPT_LEVEL=0\n{with_pipx}", COMPILATION_S)
     checkout.sh("ovn-ctl start_northd; ovn-nbctl --wait=sb ls-add sw0")
