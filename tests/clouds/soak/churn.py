@@ -13,7 +13,7 @@ from tests.clouds.soak.cloud import SUBNETS, Place
 from tests.waiting import PATIENCE_S
 
 PAUSE_S = 1
-"""The time between two changes. With fewer changes, the daemons' caches are still filling at the end of an hour."""
+"""The time between two changes. It is short, so that memory which each change leaves behind shows within an hour."""
 KEPT = 3
 """The number of passing tenants, and of passing guests."""
 
