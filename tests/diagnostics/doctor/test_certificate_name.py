@@ -63,4 +63,4 @@ def test_host_whose_writes_succeed_passes(state):
     ],
 )
 def test_certificate_is_not_blamed_for_a_host_that_is_behind_for_another_reason(state, remote):
-    assert problems(state | BEHIND, remote) == ["ovn-controller on host1 has not applied the latest changes"]
+    assert problems(state | BEHIND, remote) == ["ovn-controller on host1.example has not applied the latest changes"]
