@@ -190,7 +190,17 @@ def test_acl_with_an_empty_port_group_is_ignored_only_on_upstreams_hosts(upstrea
 def test_drop_by_the_inport_of_a_sender_on_another_host_is_listed(switch, vm, more, is_listed):
     lab = lab_with(f"pg-add guests {vm} -- acl-add {switch} to-lport 9 '(inport == @guests {more}) && icmp4.type == 8' drop")
     assert pings(lab, "10.0.1.3")
-    assert ["does not drop packets from other hosts" in problem["text"] for problem in problems(lab)] == [True] * is_listed
+    assert ["only senders on the receiver's host" in problem["text"] for problem in problems(lab)] == [True] * is_listed
+
+
+@pytest.mark.parametrize("match", ["inport == @guests && outport == @servers", 'inport == {"vm2", @guests}'])
+def test_drop_by_the_inport_of_a_remote_sender_is_listed_once_and_its_fix_drops_the_packets(match):
+    lab = lab_with(f"pg-add guests vm1 -- pg-add servers vm3 -- acl-add web to-lport 9 '{match} && icmp4.type == 8' drop")
+    (problem,) = problems(lab)
+    assert pings(lab, "10.0.1.3")
+    lab.must("node1", problem["remedy"])
+    assert lab.sync()
+    assert not pings(lab, "10.0.1.3") and problems(lab) == []
 
 
 TRAPS = "set Logical_Switch_Port outside-r1 options:arp_proxy=192.0.2.0/24 -- lr-nat-add r1 dnat_and_snat 10.0.2.2 10.0.2.2"

@@ -46,7 +46,7 @@ def main():
     )
     compare(net, "pg-set-ports nobody vm2", passes=True, problem="ignores a whole ACL")
     compare(net, "pg-set-ports nobody vm3", passes=False, problem="")
-    compare(net, "acl-del web -- acl-add web to-lport 9 'inport == @guests && icmp' drop", passes=True, problem="packets from other hosts")
+    compare(net, "acl-del web -- acl-add web to-lport 9 'inport == @guests && icmp' drop", passes=True, problem="only senders on the")
     compare(net, f"acl-del web -- {TRAPS}", passes=True, problem="every host answer")
     compare(net, "", passes=True, problem="may see a conflict")
 

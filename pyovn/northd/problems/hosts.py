@@ -9,11 +9,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
-from itertools import combinations, product
+from itertools import combinations
 from shlex import quote
 from typing import Any
 
-from pyovn.catalogue.acls import only_local_senders, receiver_groups, sender_groups
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fault import as_seen_on
 from pyovn.catalogue.hosts import Host, hosts_of, runs_controller, similar_network, unmapped
@@ -29,7 +28,7 @@ from pyovn.northd.flow import Problem, nbctl
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
-from pyovn.schemas.nb import ACL, GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort, PortGroup
+from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds, PortOptions
 
@@ -190,29 +189,6 @@ def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> E
 
 def _binding(db: Engine, port: str) -> sb.PortBinding | None:
     return next(iter(bindings_with(db, "logical_port", port)), None)
-
-
-@query
-def _places(db: Engine, group: str) -> dict[str, set[str]]:
-    """The chassis that have bound VMs of a port group, by datapath."""
-    places: dict[str, set[str]] = {}
-    for row in filter(None, (db.get(PortGroup, ref) for ref in db.find(PortGroup, "name", group))):
-        for port in filter(None, (db.get(LogicalSwitchPort, ref) for ref in row.ports)):
-            if not port.type and (binding := _binding(db, port.name)) and binding.chassis:
-                places.setdefault(binding.datapath, set()).add(binding.chassis)
-    return places
-
-
-def senders_elsewhere(db: Engine, ref: str) -> Iterator[Problem]:
-    """Warns of a `to-lport` ACL between two port groups whose VMs are on several hosts of one switch."""
-    row = db.get(ACL, ref)
-    if row is None:
-        return
-    for senders, receivers in product(sender_groups(row), receiver_groups(row)):
-        near, far = _places(db, senders), _places(db, receivers)
-        if any(len(near[switch] | far[switch]) > 1 for switch in near.keys() & far.keys()):
-            yield problem_of(db, only_local_senders(row, senders))._replace(row=row.name or ref, is_idle=True)
-            return
 
 
 def physical(db: Engine, ref: str) -> Iterator[Problem]:
@@ -424,7 +400,6 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (_UNBOUND_GATEWAYS, gateway_peer),
     (_UNBOUND_GATEWAYS, unclaimed_gateway),
     (_PHYSICAL_PORTS, physical),
-    (some(ACL, lambda row: bool(sender_groups(row))), senders_elsewhere),
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),
     (some(sb.DatapathBinding, lambda row: row.tunnel_key > MAX_VXLAN_DATAPATH_KEY), datapath_key),

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from itertools import product
 from typing import Any
 
+from pyovn.catalogue.acls import only_local_senders, paired_groups, sender_groups
 from pyovn.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
@@ -18,7 +20,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
-from pyovn.northd.problems.hosts import all_hosts, bindings_with
+from pyovn.northd.problems.hosts import all_hosts, bindings_with, problem_of
 from pyovn.northd.problems.matches import FAMILY
 from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
@@ -122,29 +124,29 @@ def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
-    """Warn of a `to-lport` ACL that is meant to refuse a port group's packets, on a switch whose VMs are on several hosts."""
+    """Warn of a `to-lport` ACL with a port group of senders, if a sender and a receiver are on different hosts. The receivers of an ACL
+    that refuses packets are all VMs of the switch, unless it names them.
+    """
     row = db.get(ACL, ref)
     if row is None:
         return
-    # An ACL with the same group on both sides is a default rule, as in LXD. It still protects the receivers.
-    for name in sorted(_groups_at("inport", row.match) - _groups_at("outport", row.match)):
-        members = (port for switch in _switches_of(db, ref) for port in _ports(db, name, switch) or ())
-        if any(_has_remote_neighbor(db, port) for port in members):
-            fact = (
-                f'to-lport match "{row.match}" does not {row.action} packets from other hosts, because a host knows only its own members '
-                f"of @{name}; use a from-lport ACL, or match ${name}_ip4 and ${name}_ip6"
-            )
-            yield Problem("ACL", row.name or ref, fact, is_idle=True)
+    senders, receivers = paired_groups(row)
+    for group, switch in product(senders, _switches_of(db, ref)):
+        near = _places(db, group, switch)
+        if receivers:
+            is_affected = any(one != other for name in receivers for one, other in product(near, _places(db, name, switch)))
+        else:
+            is_affected = row.action in REFUSING and any(_is_on_several_hosts(db, datapath) for datapath, _ in near)
+        if is_affected:
+            yield problem_of(db, only_local_senders(row, group))._replace(row=row.name or ref, is_idle=True)
+            return
 
 
-def _groups_at(field: str, match: str) -> set[str]:
-    """The port groups with which a match compares `inport` or `outport`."""
-    values = re.findall(rf"\b{field} *== *(@[\w.]+|\{{[^}}]*\}})", match)
-    return set(re.findall(r"@([\w.]+)", " ".join(values)))
-
-
-def _has_remote_neighbor(db: Engine, port: str) -> bool:
-    return any(row.chassis and _is_on_several_hosts(db, row.datapath) for row in bindings_with(db, "logical_port", port))
+@query
+def _places(db: Engine, group: str, switch: str) -> set[tuple[str, str]]:
+    """The datapath and the chassis of each bound VM that a port group has on a switch."""
+    bindings = (row for port in _ports(db, group, switch) or () for row in bindings_with(db, "logical_port", port))
+    return {(row.datapath, row.chassis) for row in bindings if row.chassis and not row.type}
 
 
 @query
@@ -192,6 +194,6 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(ACL, lambda row: not row.external_ids), acl),
     (some(ACL, lambda row: bool(optional_groups(row.match))), empty_groups),
-    (some(ACL, lambda row: row.direction == "to-lport" and row.action in REFUSING and "inport" in row.match), remote_senders),
+    (some(ACL, lambda row: bool(sender_groups(row))), remote_senders),
 )
 """The checks of this module, each with the table or collection whose items it checks."""
