@@ -341,6 +341,10 @@ _PARTS = (
         "The program ends at once, silently, with the exit status 141. Upstream's ovn-nbctl continues, and exits with 0.",
     ),
     Entry("A command of a database tool is misspelled", "Upstream's message is followed by the similar commands, in parentheses."),
+    Entry(
+        "The --db of ovn-nbctl or ovn-sbctl is a file, or has no colon",
+        "The program reads that database file, and refuses changes. Upstream fails to connect.",
+    ),
     Heading("OVN-TRACE"),
     Entry("A packet goes to a forwarding group", "The trace continues to one of its ports. Upstream's ends at `fwd_group`."),
     Entry(
