@@ -10,6 +10,7 @@ from pyovn.catalogue.evidence import Evidence, Row, evidence_of
 from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.core.listing import counted, some_of
+from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
 GATEWAYS = ("chassisredirect", "l3gateway")
@@ -19,6 +20,11 @@ START_CONTROLLER = "ovn-ctl start_controller"
 def is_registered(names: Sequence[str], hosts: Sequence[Host]) -> bool:
     """Whether a chassis has one of these names or hostnames."""
     return any(host.name in names or host.title in names for host in hosts)
+
+
+def lacks_host(options: Mapping[str, str], hosts: Sequence[Host]) -> bool:
+    """Whether an unbound port with these options is not simply waiting for a registered host that it requests."""
+    return not is_registered(PortOptions.requested_chassis(options).split(","), hosts)
 
 
 def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Row, fix: Fix, was_up: bool) -> Evidence:

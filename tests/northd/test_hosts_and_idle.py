@@ -60,6 +60,8 @@ def test_port_whose_host_has_left_is_not_blamed_on_its_interface():
     commands = "ovn-sbctl lsp-unbind vm1 -- lsp-bind vm1 hv2 -- set Port_Binding vm1 up=true\novn-sbctl chassis-del hv2"
     fact, remedy = found(commands)["Logical_Switch_Port vm1"]
     assert "the ovn-controller there has been stopped" in fact and remedy == "ovn-ctl start_controller  # on its host"
+    fact, _ = found(f"{commands}\novn-nbctl lsp-set-options vm1 requested-chassis=hv1")["Logical_Switch_Port vm1"]
+    assert "no interface on its requested-chassis hv1" in fact
 
 
 @pytest.mark.parametrize(

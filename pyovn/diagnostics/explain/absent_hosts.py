@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from shlex import quote
 
-from pyovn.catalogue.placement import GATEWAYS, is_registered
+from pyovn.catalogue.placement import GATEWAYS, lacks_host
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -20,7 +20,6 @@ from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import PortOptions
 
 
 def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:
@@ -34,7 +33,7 @@ def _stranded(network: ReadNetwork, condition: list[object]) -> list[LogicalPort
     names = sorted(row.logical_port for row in rows if row.up)
     network.southbound.prefetch(sb.PortBinding, "logical_port", names)
     ports = (port for port in map(network.port, names) if port and not port.chassis and port.kind in ("", *GATEWAYS))
-    return [port for port in ports if not is_registered(PortOptions.requested_chassis(port.options).split(","), all_hosts(network))]
+    return [port for port in ports if lacks_host(port.options, all_hosts(network))]
 
 
 @remembered

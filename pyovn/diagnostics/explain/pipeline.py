@@ -35,7 +35,7 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
     answer = replace(answer, pipeline=(*lines, "the connection works" if worst.is_open else _failure(worst)))
     results = {each.is_open for each in outcomes}
     if answer.reached and results == {True} and any(has_race(attempts[0].network, journey) for journey in attempts[0].journeys):
-        sentence = "several hosts answer for the VIP with the router's MAC address, so it depends on which one physical switches learn"
+        sentence = "several hosts answer for the VIP with the router's MAC address, and physical switches use the last host to answer"
         return undecided_by(answer, Evidence(sentence))
     if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
         return answer

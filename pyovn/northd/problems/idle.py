@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.placement import lacks_host
 from pyovn.catalogue.ports import Port, stranded, unplugged
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.northd.problems.hosts import awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of
+from pyovn.northd.problems.hosts import all_hosts, awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -46,10 +47,13 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
     if row.enabled is False and is_bound(db, row.name):
         yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
-        # A port that is released is marked as down. One whose chassis is removed stays up.
-        was_in_use = any(binding.up for binding in bindings_with(db, "logical_port", row.name))
         port = Port(row.name, row.options, title="the port")
-        yield problem_of(db, stranded(port) if was_in_use else unplugged(port))
+        yield problem_of(db, stranded(port) if _has_lost_host(db, row.name) else unplugged(port))
+
+
+def _has_lost_host(db: Engine, name: str) -> bool:
+    """A port that is released is marked as down. One whose chassis is removed stays up."""
+    return any(row.up and lacks_host(row.options, list(all_hosts(db).values())) for row in bindings_with(db, "logical_port", name))
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
