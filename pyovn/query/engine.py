@@ -305,11 +305,15 @@ class Engine:
 
     def _note_asked(self, cell: Cell) -> None:
         """Record the cell of a query that was called from outside the engine. Outdated cells of this kind are dropped periodically, since
-        their rows may be gone.
+        their rows may be gone. A result for a row that was already gone never becomes outdated, so the oldest are dropped too if the
+        results outnumber the rows.
         """
         if len(self._asked) >= self._max_asked:
             self._unread += [each for each in self._asked if each.state > CLEAN]
-            self._asked = [each for each in self._asked if each.state in (CLEAN, FAILED)]
+            valid = [each for each in self._asked if each.state in (CLEAN, FAILED)]
+            most = MIN_ASKED + sum(len(rows) for rows in self._rows.values())
+            self._unread += valid[:-most]
+            self._asked = valid[-most:]
             self._max_asked = 2 * len(self._asked) + MIN_ASKED
         self._asked.append(cell)
 

@@ -200,3 +200,20 @@ def test_cached_results_for_deleted_rows_are_dropped() -> None:
         assert port_name(db, f"p{number}") == "name"
         db.feed(gone(port))
     assert len(db.cells) < 300
+
+
+def test_cached_results_for_rows_that_were_already_gone_are_dropped() -> None:
+    db = Engine()
+    for number in range(5000):
+        assert port_name(db, f"p{number}") == ""
+    assert len(db.cells) < 1000
+
+
+def test_valid_results_for_all_rows_stay_cached() -> None:
+    db, ran = Engine(), []
+    ports = [Port(f"p{number}", "name", {}) for number in range(1000)]
+    db.feed(appeared(*ports))
+    db.on_run = lambda function, args: ran.append(args)
+    for number in 2 * [*range(len(ports))]:
+        assert port_name(db, f"p{number}") == "name"
+    assert len(ran) == len(ports)
