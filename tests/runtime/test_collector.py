@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 import weakref
 from collections.abc import Iterator
 
@@ -45,6 +46,17 @@ def test_garbage_collection_still_runs_when_frees_offset_the_allocations(collect
     for _ in range(MAX_TURNS):
         collector.turn(0.0)
     assert gone() is None
+
+
+def test_memory_of_freed_tuples_can_be_used_for_other_objects(collector: Collector) -> None:
+    gc.collect()
+    before = sys.getallocatedblocks()
+    for length in range(11, 21):
+        for _ in range(1000):
+            tuple(number for number in range(length))
+    for _ in range(MAX_TURNS):
+        collector.turn(0.0)
+    assert sys.getallocatedblocks() < before + 1000
 
 
 def test_full_garbage_collection_freezes_its_survivors_only_if_there_are_many() -> None:

@@ -80,7 +80,9 @@ class Collector:
         if gc.get_count()[0] >= YOUNG or self._turns >= MAX_TURNS:
             self._turns = 0
             if gc.get_count()[0] < BULK and not self._is_loading():
-                gc.collect(1)
+                # A full collection scans no more, because older objects are frozen. But only it empties Python's free lists, in which
+                # up to 5 MB of tuples would slowly accumulate.
+                gc.collect()
             gc.freeze()
         return False
 
