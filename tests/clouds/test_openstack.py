@@ -451,6 +451,7 @@ def test_gateway_fails_over_and_neutron_reports_its_agent_as_dead(site, cloud, s
         site.reaches(site.outside, shop.web3.ip6, "tcp/22", shop.web3)
         eventually(lambda: not cloud.is_alive(first))
     eventually(lambda: cloud.gateway_of(shop.router) is first and cloud.is_alive(first))
+    cloud.await_events()
     site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
 
 
@@ -467,7 +468,7 @@ def test_floating_ips_become_distributed_and_migrate(site, cloud, shop):
     services.configure(cloud.central, distributes_floating_ips=True)
     services.start_neutron(cloud.central, cloud.api)
     mac = eventually(lambda: cloud.central.nbctl(f"--bare --columns=external_mac find NAT external_ip={shop.public}"))
-    cloud.central.sync()
+    cloud.await_events()
     site.reaches(site.outside, shop.public, "tcp/80", shop.web3, seen_as=UPLINK)
     site.reaches(shop.web3, WORLD, "tcp/80", site.outside, seen_as=shop.public)
     assert f"{mac} dev {shop.web3.host.name}-public" in site.fabric.sh("bridge fdb")

@@ -98,9 +98,10 @@ class Cluster:
         zones = Path(directory, "zones")
 
         def are_whole():
-            # On a busy machine, `kubectl exec` sometimes loses the beginning of the output, and still succeeds.
+            # `kubectl exec` can lose output and still succeed: https://github.com/kubernetes/kubernetes/issues/124571.
             self.control.sh(f"cd {directory}; rm -rf zones; set -o pipefail\n{script}")
-            return all(file.read_bytes().startswith(b"OVSDB JSON") and b'"tables"' in file.read_bytes() for file in zones.iterdir())
+            contents = (file.read_bytes() for file in zones.iterdir())
+            return all(content.startswith(b"OVSDB JSON") and b'"tables"' in content for content in contents)
 
         eventually(are_whole)
         return zones
