@@ -6,11 +6,11 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,6 +21,7 @@ from tests.interconnect.random_lines import START, ZONES, random_line
 from tests.interconnect.zones import Zones
 from tests.northd.differential import dump_of
 from tests.northd.reference import Central, Dump, program, schema
+from tests.waiting import PATIENCE_S, eventually
 
 COMPARED: dict[str, dict[str, tuple[str, ...]]] = {
     "ic_sb": {
@@ -149,8 +150,7 @@ class World:
             remotes += [f"--ic-{which}-db={self.shared.remote(f'ic-{which}')}" for which in ("nb", "sb")]
             zone.daemon("ic", self.joined_by, *remotes)
             self.attempt(f"{name}: ovn-nbctl set NB_Global . name={name}")
-        while len(self.shared.dump("ic-sb")["Availability_Zone"]) < len(self.zones):
-            os.sched_yield()
+        eventually(lambda: len(self.shared.dump("ic-sb")["Availability_Zone"]) == len(self.zones))
 
     def attempt(self, line: str) -> int:
         """Run a command given as "ZONE: COMMAND", and return its exit status."""
@@ -170,12 +170,14 @@ class World:
     def settled(self) -> list[str]:
         """Wait until the databases stop changing, and return their compared rows."""
         before: list[str] = []
+        end = time.monotonic() + PATIENCE_S
         while True:
             for zone in self.zones.values():
                 zone.settle()
             now = shown(self.dumps())
             if now == before:
                 return now
+            assert time.monotonic() < end, f"upstream's databases keep changing: {sorted(set(now) ^ set(before))}"
             before = now
 
     def stop(self) -> None:
