@@ -53,7 +53,7 @@ from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.query import Engine, cross, deferred, each, index, query, some
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import DatapathIds
+from pyovn.schemas.sb_settings import DatapathIds, FlowIds
 
 log = logging.getLogger("lflow")
 
@@ -291,7 +291,7 @@ def unusable_flows(db: Engine) -> list[str]:
         if row is None:
             del unusable[ref]
         elif "^" not in row.match + row.actions:
-            stage = row.external_ids.get("stage-name") or f"{row.pipeline} table {row.table_id}"
+            stage = FlowIds.stage_name(row.external_ids) or f"{row.pipeline} table {row.table_id}"
             lines.append(" ".join(f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}".splitlines()))
     return sorted(lines)
 
