@@ -194,6 +194,7 @@ _PARTS = (
         "changes that it missed. Upstream relays pass on the id 0, and send all rows again."
     ),
     Heading("OVS-VSWITCHD"),
+    Paragraph("A controller must resume a paused packet within a minute, because the switch keeps the continuation's state."),
     Paragraph(
         "A `select` group spreads `dp_hash` values more evenly over its buckets, by using masks of several lengths. A trace picks a "
         "bucket with a hash of its own."

@@ -25,10 +25,12 @@ ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
 rounds."""
+UNUSED_ID_S = 60.0
+"""A recirculation or userdata id that no megaflow uses is kept for about this long. Its packets may be in flight, or paused."""
 SPARE_IDS = 10_000
-"""The number of recent recirculation and userdata ids that are kept although no megaflow uses them. Their packets may be in flight, or
-paused.
-"""
+"""If there are far more unused ids than this, only the newest are kept."""
+FEW_IDS = 100
+"""This many new ids do not justify a search for unused ones."""
 
 LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
 
@@ -103,7 +105,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
         yield from _credit_flows(ofproto)
         rounds.counted, rounds.counted_at = rounds.number, now
     yield from remove_idle(ofproto, now)
-    yield from _forget_ids(ofproto)
+    yield from _forget_ids(ofproto, now)
 
 
 def _count(ofproto: Ofproto, now: float) -> Steps:
@@ -141,16 +143,18 @@ def _end_round(ofproto: Ofproto, now: float) -> None:
     LIMIT_SCALED.count += rounds.limit < limit
 
 
-def _forget_ids(ofproto: Ofproto) -> Steps:
-    """Drop old recirculation and userdata ids that no megaflow uses, if there are many.
+def _forget_ids(ofproto: Ofproto, now: float) -> Steps:
+    """Drop the recirculation and userdata ids that two searches in a row find unused, or the oldest unused ones if there are too many.
 
     Megaflows that are created during this work may reuse any id, so they are tracked in `Rounds.new_megaflows`.
     """
-    by_id, every = ofproto.by_id, ofproto.changes.every
-    if len(by_id) < 2 * (SPARE_IDS + len(every)):
+    by_id, every, rounds = ofproto.by_id, ofproto.changes.every, ofproto.rounds
+    has_too_many = len(by_id) >= 2 * (SPARE_IDS + len(every))
+    has_grown = len(by_id) > rounds.used_id_count * 5 // 4 + FEW_IDS
+    if not (has_too_many or (has_grown and now >= rounds.ids_searched_at + UNUSED_ID_S)):
         return
-    old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS)), list(every), set[int]()
-    new = ofproto.rounds.new_megaflows = []
+    old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS if has_too_many else None)), list(every), set[int]()
+    new = rounds.new_megaflows = []
     for megaflow in taken(megaflows):
         used.update(_ids_of(megaflow))
         yield
@@ -158,9 +162,14 @@ def _forget_ids(ofproto: Ofproto) -> Steps:
         while new:
             used.update(_ids_of(new.pop()))
             yield
-        if number not in used and number in by_id:
+        if number in used or number not in by_id:
+            rounds.unused_ids.discard(number)
+        elif has_too_many or number in rounds.unused_ids:
             forget_id(ofproto, number)
+        else:
+            rounds.unused_ids.add(number)
         yield
+    rounds.used_id_count, rounds.ids_searched_at = len(used), now
 
 
 def _ids_of(megaflow: Megaflow) -> tuple[int, ...]:

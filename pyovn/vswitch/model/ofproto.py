@@ -63,6 +63,10 @@ class Rounds:
     interval_s: float = 1.0
     new_megaflows: list[Megaflow] | None = None
     """While a round looks for unused recirculation ids: the megaflows that have been added since its last step."""
+    unused_ids: set[int] = field(default_factory=set)
+    """The ids that no megaflow had at the last search, and that no translation has used since."""
+    used_id_count: int = 0
+    ids_searched_at: float = -NEVER
     sweep: Iterator[Megaflow | None] | None = None
     """The megaflows that the current revalidation after a change has not visited yet."""
     sweep_version: int = 0
@@ -187,6 +191,7 @@ def recirc_point(ofproto: Ofproto, state: FrozenState) -> RecircPoint:
     if point is None:
         point = ofproto.recirc_points[state] = RecircPoint(state, _new_id(ofproto))
         ofproto.by_id[point.recirc_id] = point
+    ofproto.rounds.unused_ids.discard(point.recirc_id)
     return point
 
 
@@ -196,12 +201,14 @@ def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
     if numbered is None:
         numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto, is_userdata=True))
         ofproto.by_id[numbered.userdata] = numbered
+    ofproto.rounds.unused_ids.discard(numbered.userdata)
     return numbered
 
 
 def forget_id(ofproto: Ofproto, number: int) -> None:
     """Free a recirculation id or userdata."""
     target = ofproto.by_id.pop(number)
+    ofproto.rounds.unused_ids.discard(number)
     if not isinstance(target, RecircPoint):
         del ofproto.userspace_actions[target._replace(userdata=0)]
     elif ofproto.recirc_points.get(target.state) is target:
