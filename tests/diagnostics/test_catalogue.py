@@ -198,7 +198,7 @@ def test_drop_by_the_inport_of_a_remote_sender_is_listed_once_and_its_fix_drops_
     lab = lab_with(f"pg-add guests vm1 -- pg-add servers vm3 -- acl-add web to-lport 9 '{match} && icmp4.type == 8' drop")
     (problem,) = problems(lab)
     assert pings(lab, "10.0.1.3")
-    lab.must("node1", problem["remedy"])
+    lab.must("node1", problem["fix"])
     assert lab.sync()
     assert not pings(lab, "10.0.1.3") and problems(lab) == []
 
