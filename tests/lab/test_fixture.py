@@ -5,12 +5,14 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import threading
 
 import pytest
 from ovsdbapp.backend.ovs_idl import connection
 from ovsdbapp.schema.ovn_northbound.impl_idl import OvnNbApiIdlImpl
 
 from pyovn.lab.ping import Options
+from pyovn.lab.real.lab_sockets import LabSockets
 from tests.waiting import PATIENCE_S, eventually
 
 
@@ -60,3 +62,14 @@ def test_background_ping_runs_as_simulated_time_passes(ovn):
     assert (ping.received(), ping.finished) == (2, None)
     ovn.wait(2)
     assert (ping.received(), ping.status()) == (4, 0)
+
+
+def test_lab_sockets_can_be_stopped_after_their_thread_has_ended(ovn):
+    sockets = LabSockets(ovn, {})
+    thread = threading.Thread(target=sockets.run)
+    thread.start()
+    sockets.stop()
+    thread.join(PATIENCE_S)
+    assert not thread.is_alive()
+    # The thread can also end in the middle of the first call.
+    sockets.stop()

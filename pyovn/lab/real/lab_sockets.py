@@ -82,7 +82,9 @@ class LabSockets:
     def stop(self) -> None:
         """Make `run` return. Safe to call from another thread."""
         self._stopped = True
-        self._wake.send(b"!")
+        # While a client is connected, `run` may see the flag and close the other end before the byte is sent.
+        with self._wake, contextlib.suppress(OSError):
+            self._wake.send(b"!")
 
     def run(self) -> None:
         """Serve until `stop`."""
@@ -99,7 +101,7 @@ class LabSockets:
                     self._send(client)
         for client in list(self._clients):
             self._end(client)
-        for sock in (*self._listeners, self._wake):
+        for sock in self._listeners:
             sock.close()
         self._selector.close()
 
