@@ -11,6 +11,7 @@ from pyovn.schemas import nb
 _COMPARED = r"\s*==\s*(@[\w.]+|\{[^}@]*@[^}]*\})"
 _SENDERS, _RECEIVERS = re.compile(rf"\binport{_COMPARED}"), re.compile(rf"\boutport{_COMPARED}")
 _GROUP = re.compile(r"@([\w.]+)")
+_MEMBER = re.compile(r'"(?:[^"\\]|\\.)*"|@[\w.]+')
 _OR = r"[\s)]*\|\|[\s(]*"
 _EITHER_PORT = re.compile(f"{_SENDERS.pattern}{_OR}{_RECEIVERS.pattern}|{_RECEIVERS.pattern}{_OR}{_SENDERS.pattern}")
 
@@ -24,17 +25,22 @@ def sender_groups(acl: nb.ACL) -> list[str]:
     return _groups(_SENDERS, acl.match) if acl.direction == "to-lport" else []
 
 
+def _only_senders(alternatives: re.Match[str]) -> str:
+    """`inport == @a || outport == @b` without its receivers, and without the senders that are also receivers."""
+    receivers = _groups(_RECEIVERS, alternatives[0])
+    return " || ".join(f"inport == @{group}" for group in _groups(_SENDERS, alternatives[0]) if group not in receivers)
+
+
 def paired_groups(acl: nb.ACL) -> tuple[list[str], list[str]]:
     """The port groups of an ACL's senders, and of its receivers. `inport == @g || outport == @g`, as in LXD's default rule, has neither."""
-    match = _EITHER_PORT.sub("", acl.match)
+    match = _EITHER_PORT.sub(_only_senders, acl.match)
     return _groups(_SENDERS, match), _groups(_RECEIVERS, match)
 
 
 def _by_address(comparison: re.Match[str]) -> str:
     """A comparison of `inport` as an expression that has the addresses of its port groups instead."""
-    members = [member.strip() for member in comparison[1].strip("{}").split(",")]
     alternatives = []
-    for member in filter(None, members):
+    for member in _MEMBER.findall(comparison[1]):
         name = member.removeprefix("@")
         alternatives.append(f"inport == {member}" if name == member else f"ip4.src == ${name}_ip4 || ip6.src == ${name}_ip6")
     return f"({' || '.join(alternatives)})"

@@ -23,7 +23,7 @@ def is_registered(names: Sequence[str], hosts: Sequence[Host]) -> bool:
 
 
 def lacks_host(options: Mapping[str, str], hosts: Sequence[Host]) -> bool:
-    """Whether an unbound port with these options is not simply waiting for a registered host that it requests."""
+    """Whether a port with these options requests no registered host."""
     return not is_registered(PortOptions.requested_chassis(options).split(","), hosts)
 
 

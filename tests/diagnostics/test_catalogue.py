@@ -193,9 +193,18 @@ def test_drop_by_the_inport_of_a_sender_on_another_host_is_listed(switch, vm, mo
     assert ["only senders on the receiver's host" in problem["text"] for problem in problems(lab)] == [True] * is_listed
 
 
-@pytest.mark.parametrize("match", ["inport == @guests && outport == @servers", 'inport == {"vm2", @guests}'])
+@pytest.mark.parametrize(
+    "match",
+    [
+        "inport == @guests && outport == @servers",
+        "(inport == @guests || outport == @others)",
+        'inport == {"vm2", @guests}',
+        'inport == {"vm2" @guests}',
+    ],
+)
 def test_drop_by_the_inport_of_a_remote_sender_is_listed_once_and_its_fix_drops_the_packets(match):
-    lab = lab_with(f"pg-add guests vm1 -- pg-add servers vm3 -- acl-add web to-lport 9 '{match} && icmp4.type == 8' drop")
+    groups = "pg-add guests vm1 -- pg-add servers vm3 -- pg-add others vm1"
+    lab = lab_with(f"{groups} -- acl-add web to-lport 9 '{match} && icmp4.type == 8' drop")
     (problem,) = problems(lab)
     assert pings(lab, "10.0.1.3")
     lab.must("node1", problem["fix"])
