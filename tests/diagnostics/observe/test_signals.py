@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.waiting import PATIENCE_S
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = pytest.mark.long
 
@@ -61,6 +61,10 @@ def switch(tmp_path):
         yield Switch(listener)
 
 
+def is_asleep(process):
+    return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"
+
+
 def ending(process):
     errors = process.communicate(timeout=PATIENCE_S)[1]
     return process.returncode, [line for line in errors.splitlines() if not line.startswith("watching")]
@@ -100,6 +104,8 @@ def test_map_that_is_interrupted_while_it_reads_a_file_prints_no_traceback(start
     os.mkfifo(file := tmp_path / "nb.db")
     process = start("map", "--port=0", f"--nb={file}")
     with open(file, "w"):
+        # Python handles a signal that arrives just before a blocking read only after that read.
+        eventually(lambda: is_asleep(process))
         process.send_signal(signal.SIGINT)
         assert ending(process) == (130, [])
 
