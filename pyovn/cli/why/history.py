@@ -154,11 +154,13 @@ class _Inquiry:
         else:
             rows = without_flows(call.open(SOUTHBOUND).client, sb)
         search, trial = self.search(rows, server)
-        if finding := search.find(self.backup):
+        is_allowed = logical.now.grade >= Grade.UNCONFIRMED
+        # If the northbound database allows the traffic, an earlier *unknown* may only hide the fault of a host.
+        if finding := search.find(self.backup, least=Grade.UNCONFIRMED if is_allowed else Grade.UNKNOWN):
             history = self.found(search, trial, finding, now)
             history = replace(history, effect=f"{history.effect}; {ALSO_RESTORES}") if history.remedy else history
             return replace(history, notes=("earlier states were tested with the hosts as they are now", *history.notes))
-        if logical.now.grade < Grade.UNCONFIRMED:
+        if not is_allowed:
             return self.not_found(search)
         notes = ["the northbound database allows the traffic, and no tested state helps with the present hosts; run `pyovn doctor` there"]
         recent = tuple(transaction_of(each.commit, edit_lines(each.difference)) for each in logical.suspects(RECENT))

@@ -71,8 +71,10 @@ class Search:
     def _suspects(self) -> Suspects:
         return Suspects(self.timeline, self._words, self.now.answer)
 
-    def find(self, backup: Rows | None) -> Finding | None:
-        """The cause; None if no tested state is better than the present. If none has a *yes*, the best *unknown* takes its place."""
+    def find(self, backup: Rows | None, least: Grade = Grade.UNKNOWN) -> Finding | None:
+        """The cause; None if no tested state is better than the present. If none has a *yes*, the best grade takes its place, unless it
+        is below `least`.
+        """
         if self.now.grade is Grade.YES:
             return None
         for position in self._sample():
@@ -82,9 +84,10 @@ class Search:
             return self._in_log()
         saved = self.test(backup) if backup is not None else self.now
         best = max(outcome.grade for outcome in self.outcomes.values())
-        if max(best, saved.grade) <= self.now.grade:
+        best_of_all = max(best, saved.grade)
+        if best_of_all <= self.now.grade or best_of_all < least:
             return None
-        self.wanted = min(self.wanted, max(best, saved.grade))
+        self.wanted = min(self.wanted, best_of_all)
         if backup is None or best >= self.wanted:
             return self._in_log()
         causes = self._attributed(self._difference(backup, self.timeline.present), 0)

@@ -398,6 +398,16 @@ def test_fault_of_a_host_is_not_blamed_on_a_transaction(net):
 
 
 @pytest.mark.long
+def test_earlier_unknown_that_only_hides_the_fault_of_a_host_is_not_a_better_state(net):
+    dhcp = "cidr=10.0.1.0/24 options='lease_time=3600 router=10.0.1.9 server_id=10.0.1.1 server_mac=\"02:00:00:00:01:01\"'"
+    type_in(net, f"--id=@wrong create DHCP_Options {dhcp} -- set Logical_Switch_Port vm1 dhcpv4_options=@wrong")
+    assert net.sh("node1", "pyovn why vm1 vm2").out.startswith("unknown")
+    type_in(net, "lsp-set-dhcpv4-options vm1\nnode2# ovs-vsctl remove Interface vm2 external_ids iface-id")
+    history = in_lab(net, options="vm1 vm2")
+    assert (history["result"], history["causes"]) == ("depends on hosts", [])
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("option", ["requested-chassis=node7", "requested-chassis=node1", "iface-id-ver=new"])
 def test_change_that_unbinds_a_port_is_found_if_its_host_reports_the_interface(net, option):
     type_in(net, f"lsp-set-options vm2 {option}\nls-add other")
