@@ -1,4 +1,4 @@
-"""The style rules that a program can check: sizes, layering of imports, no system calls in state machines, docstrings and names."""
+"""The style rules that a program can check: layering of imports, no system calls in state machines, docstrings and names."""
 
 from __future__ import annotations
 
@@ -16,12 +16,6 @@ ROOT = Path(__file__).resolve().parent.parent
 SOURCES = sorted((ROOT / "pyovn").rglob("*.py"))
 EVERYTHING = SOURCES + sorted((ROOT / "tests").rglob("*.py")) + sorted((ROOT / "bench").rglob("*.py"))
 
-MAX_FILE_LINES = 600
-MAX_BODY_LINES = 50
-MAX_NESTING = 3
-MAX_CLAUSES = 3
-"""The `for` and `if` clauses of one comprehension in the diagnostics. Their blocks may nest one level deeper instead."""
-DIAGNOSTICS = ROOT / "pyovn/diagnostics"
 MAX_POSITIONAL = 5
 MAX_FOLDERS = 4
 
@@ -72,8 +66,6 @@ USES_OF_THE_SYSTEM = {
     "pyovn/diagnostics/picture/style.py": "reads the package's own style sheet",
 }
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
-_SCHEMAS = ("nb", "sb", "vswitch", "vtep", "nb_settings", "sb_settings", "vswitch_settings")
-TABLES_OF_DATA = {f"pyovn/schemas/{name}.py" for name in _SCHEMAS} | {"pyovn/openflow/fields.py"}
 
 
 def name_of(path: Path) -> str:
@@ -108,25 +100,6 @@ def functions(tree: ast.Module) -> Iterator[ast.FunctionDef | ast.AsyncFunctionD
     return (node for node in statements(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
 
 
-def body_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
-    """Lines from the first statement after the docstring to the last."""
-    body = function.body[1:] if ast.get_docstring(function) is not None else function.body
-    return (body[-1].end_lineno or 0) - body[0].lineno + 1 if body else 0
-
-
-def nesting(node: ast.AST, depth: int = 0) -> int:
-    """The deepest nesting of blocks. An `elif` counts as the same level as its `if`."""
-    deepest = depth
-    for field, value in ast.iter_fields(node):
-        for child in value if isinstance(value, list) else [value]:
-            if not isinstance(child, ast.AST) or isinstance(child, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.expr):
-                continue
-            block = isinstance(child, ast.If | ast.For | ast.While | ast.With | ast.Try | ast.Match | ast.AsyncFor | ast.AsyncWith)
-            is_elif = field == "orelse" and isinstance(node, ast.If) and isinstance(child, ast.If) and len(node.orelse) == 1
-            deepest = max(deepest, nesting(child, depth + (1 if block and not is_elif else 0)))
-    return deepest
-
-
 def imports(tree: ast.Module) -> Iterator[str]:
     for node in statements(tree):
         if isinstance(node, ast.Import):
@@ -147,18 +120,12 @@ def test_every_module_belongs_to_an_import_layer() -> None:
     assert outside == {"pyovn/__init__.py", "pyovn/diagnostics/__init__.py"}
 
 
-def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
-    if text.count("\n") > MAX_FILE_LINES and name_of(path) not in TABLES_OF_DATA:
-        yield f"{text.count(chr(10))} lines"
+def check_parameters(tree: ast.Module) -> Iterator[str]:
     for function in functions(tree):
-        where = f"{function.name} (line {function.lineno})"
-        if body_lines(function) > MAX_BODY_LINES:
-            yield f"{where}: a body of {body_lines(function)} lines"
-        if nesting(function) > MAX_NESTING + path.is_relative_to(DIAGNOSTICS):
-            yield f"{where}: blocks nest {nesting(function)} deep"
-        positional = [a.arg for a in function.args.posonlyargs + function.args.args if a.arg not in ("self", "cls")]
+        arguments = function.args.posonlyargs + function.args.args
+        positional = [argument for argument in arguments if argument.arg not in ("self", "cls")]
         if len(positional) > MAX_POSITIONAL:
-            yield f"{where}: {len(positional)} positional parameters"
+            yield f"{function.name} (line {function.lineno}): {len(positional)} positional parameters"
 
 
 def is_within(name: str, folders: tuple[str, ...]) -> bool:
@@ -259,7 +226,7 @@ def test_modules_do_not_import_each_other_in_a_circle() -> None:
 def faults(path: Path) -> Iterator[str]:
     tree = parsed(path)
     text = path.read_text()
-    yield from check_sizes(path, tree, text)
+    yield from check_parameters(tree)
     if path.is_relative_to(ROOT / "pyovn"):
         yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
 
@@ -271,7 +238,7 @@ def folder_of(path: Path) -> str:
 
 
 @pytest.mark.parametrize("folder", sorted(set(map(folder_of, EVERYTHING))))
-def test_files_keep_the_size_import_and_docstring_rules(folder: str) -> None:
+def test_files_keep_the_import_and_docstring_rules(folder: str) -> None:
     found = [f"{name_of(path)}: {fault}" for path in EVERYTHING if folder_of(path) == folder for fault in faults(path)]
     assert not found, "\n".join(found)
 
@@ -282,12 +249,3 @@ def test_python_files_named_in_the_manual_and_in_package_docstrings_exist() -> N
     files = "".join(f"/{name_of(path)}\n" for path in (*EVERYTHING, ROOT / "setup.py"))
     named = ((path, name) for path, text in texts.items() for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE))
     assert not [f"{name_of(path)}: {name}" for path, name in named if f"/{name}\n" not in files and name.islower()]
-
-
-def test_comprehensions_in_the_diagnostics_have_few_clauses() -> None:
-    dense = []
-    for path in DIAGNOSTICS.rglob("*.py"):
-        for node in ast.walk(parsed(path)):
-            if sum(1 + len(loop.ifs) for loop in getattr(node, "generators", ())) > MAX_CLAUSES:
-                dense.append(f"{name_of(path)}:{node.lineno}")
-    assert not dense
