@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from pyovn.cli.client import advice_for
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
@@ -206,7 +207,7 @@ def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest]
     loop.run(lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes), PATIENCE_S)
     link.close()
     if not replica.synced:
-        raise CopyError(replica.refusal or f"{where}: no connection to the database {replica.name}")
+        raise CopyError(replica.refusal or f"{where}: no connection to the database {replica.name}{advice_for(where)}")
     return replica
 
 
