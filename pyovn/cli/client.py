@@ -105,11 +105,16 @@ class Unreachable(Exception):
         """Log entries about the failure: module, level, text."""
 
 
+NAME_THE_DATABASES = (
+    "if OVN runs elsewhere, as on another host or in a container, name its databases with --nb and --sb; `pyovn lab` needs no OVN"
+)
+
+
 def advice_for(remote: str) -> str:
     """Text for the end of a message of `pyovn` that a database cannot be reached; empty unless that is a local OVN database."""
     if not (remote.startswith("unix:") and remote.endswith(("/ovnnb_db.sock", "/ovnsb_db.sock"))):
         return ""
-    return "; if OVN runs elsewhere, as on another host or in a container, name its databases with --nb and --sb; `pyovn lab` needs no OVN"
+    return f"; {NAME_THE_DATABASES}"
 
 
 class TimedOut(Exception):

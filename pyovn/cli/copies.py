@@ -9,7 +9,7 @@ from itertools import count
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-from pyovn.cli.client import CommandError
+from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.selections import select
 from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
 from pyovn.northd.northd import Northd
@@ -45,6 +45,9 @@ class ReadOnlyClient:
     def call(self, method: str, params: list[Any], /) -> Any:
         if method == "get_schema":
             return self._database.schema.to_json()
+        if method == "list_watched":
+            # A file has no sessions. Upstream's server, which does not tell them, replies in the same way.
+            raise ServerError("unknown method")
         if method != "transact" or any(operation["op"] != "select" for operation in params[1:]):
             raise CommandError(f"{self._name} is a file, which is only read; to change or watch a database, name its server")
         return transact_json(self._database, params[1:])

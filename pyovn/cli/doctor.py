@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import TextIO
 
+from pyovn.cli.client import NAME_THE_DATABASES
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
 from pyovn.core.listing import counted
@@ -16,7 +17,7 @@ from pyovn.diagnostics.database.versions import newer_release_of, note_on
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
 from pyovn.diagnostics.doctor.owners import with_readable_names
 from pyovn.diagnostics.doctor.report import Result, examine
-from pyovn.diagnostics.doctor.system import CannotCheck, System
+from pyovn.diagnostics.doctor.system import CannotCheck, System, UnreadableFile
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.releases import require_one_network
 
@@ -29,8 +30,8 @@ It changes nothing, and also works with upstream's daemons.
 OPTIONS
   --probe             also send a few packets to the tunnel peers and to the routers' next hops
   --json              print the results as JSON
-  --nb=REMOTE         also check the whole network, with this northbound database
-  --sb=REMOTE         the southbound database (default: that of ovn-controller, or this machine's)
+  --nb=REMOTE|FILE    also check the whole network, with this northbound database
+  --sb=REMOTE|FILE    the southbound database (default: that of ovn-controller, or this machine's)
   -t, --timeout=SECS  wait this long for each daemon (default: 2)
   -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
                       the TLS files (default: those of ovn-controller)
@@ -77,7 +78,8 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
                 for each in results
             ]
     if not results:
-        err.write("pyovn doctor: found neither a switch with external_ids:ovn-remote nor a northbound database; are the daemons started?\n")
+        reason = "found neither a switch with external_ids:ovn-remote nor a northbound database"
+        err.write(f"pyovn doctor: {reason}; start the daemons, or {NAME_THE_DATABASES}\n")
         return INCOMPLETE
     if "json" in options:
         out.write(json.dumps({"checks": [_as_json(result) for result in results]}, indent=2) + "\n")
@@ -87,12 +89,17 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
 
 
 def _mismatch(node: Node) -> str:
-    """The reason why the databases do not belong together; empty if they do, or if a check will report that one does not answer."""
+    """The reason why a file cannot be read, or why the databases do not belong together. A check reports a server that does not
+    answer.
+    """
     try:
         if node.is_central:
+            node.counter(NORTHBOUND, "nb_cfg")
             require_one_network(node.fetch_of(NORTHBOUND), node.fetch_of(SOUTHBOUND))
-    except Unclear as error:
-        return str(error)
+        else:
+            node.counter(SOUTHBOUND, "nb_cfg")
+    except (Unclear, UnreadableFile) as error:
+        return printable(str(error))
     except CannotCheck:
         pass
     return ""

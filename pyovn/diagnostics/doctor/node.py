@@ -16,7 +16,7 @@ from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.database.fetch import Fetch, typed
 from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.diagnostics.database.sessions import Sessions
-from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, System
+from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, Refused, System
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.ovsdb.row import Table
@@ -341,6 +341,8 @@ class Node:
             raise fetch
         try:
             return fetch(table, conditions, columns)
+        except Refused:
+            raise
         except CannotCheck as error:
             self._connections[key] = error
             raise

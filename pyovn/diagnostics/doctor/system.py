@@ -24,6 +24,14 @@ class NoAnswer(CannotCheck):
     """A daemon has not answered in time."""
 
 
+class Refused(CannotCheck):
+    """A daemon has replied to one request with an error. It may well answer others."""
+
+
+class UnreadableFile(CannotCheck):
+    """The copy of a database is missing or damaged. That says nothing about its server."""
+
+
 class OutOfTime(Exception):
     """The time limit for all calls together has passed. Unlike `NoAnswer`, this says nothing about the daemon that was asked."""
 

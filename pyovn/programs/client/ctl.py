@@ -26,15 +26,17 @@ MAX_FILE_BYTES = 4 << 20
 
 def connect(target: Target) -> Client:
     """Connect to a database's socket, or read the file of a northbound or southbound database."""
-    if target.database in ("OVN_Northbound", "OVN_Southbound") and _is_file(target.remotes):
+    if is_database_file(target.database, target.remotes):
         return _read(target)
     from pyovn.programs.client.ctl_client import connect_to
 
     return connect_to(target)
 
 
-def _is_file(remotes: str) -> bool:
-    """Whether this names a file or pipe, even a missing one, rather than servers."""
+def is_database_file(database: str, remotes: str) -> bool:
+    """Whether this names a file or pipe with one of OVN's databases, even a missing one, rather than servers."""
+    if database not in ("OVN_Northbound", "OVN_Southbound"):
+        return False
     kind = file_kind(remotes)
     return bool(remotes) and ":" not in remotes if kind is None else kind != SOCKET
 

@@ -14,13 +14,13 @@ from contextlib import closing, suppress
 from functools import partial
 from ipaddress import ip_address
 from queue import Empty, SimpleQueue
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.paths import paths_of
 from pyovn.diagnostics.database.fetch import PlainFetch
-from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime, Refused, UnreadableFile
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6
@@ -89,7 +89,7 @@ class LocalSystem:
             raise self._silent[peer] from None
         except (blocking.CallError, ServerError) as error:
             reason = error.error.get("details") or error.error.get("error") if isinstance(error.error, dict) else error.error
-            raise CannotCheck(f"{peer}: {str(reason).strip()}") from None
+            raise Refused(f"{peer}: {str(reason).strip()}") from None
         except _FAILURES as error:
             details = "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
             raise CannotCheck(f"{peer}: {error}" + f": {details}" * bool(details)) from None
@@ -98,6 +98,8 @@ class LocalSystem:
         """Connect to a database. One attempt starts at each cluster member in parallel, so that a hung member does not use up
         the time-out.
         """
+        if ctl.is_database_file(name, remote):
+            return _fetch_from_file(name, remote)
         if tls:
             _load_tls_files(tls)
         members = remote.split(",")
@@ -209,6 +211,22 @@ class LocalSystem:
 
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+
+def _fetch_from_file(name: str, path: str) -> PlainFetch:
+    """Load the copy of a database. No daemon is involved, so there is no time limit."""
+    try:
+        database = ServedDatabase(ctl.connect(Target(path, name)), name)
+    except CommandError as error:
+        raise UnreadableFile(str(error)) from None
+
+    def fetch(table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
+        try:
+            return database.fetch(table, conditions, columns)
+        except (CommandError, ServerError) as error:
+            raise Refused(f"{path}: {error}") from None
+
+    return fetch
 
 
 def _load_tls_files(tls: Mapping[str, str]) -> None:
