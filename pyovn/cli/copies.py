@@ -4,7 +4,7 @@ then also work where upstream's ovn-northd is deployed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import count
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -37,10 +37,11 @@ chains from them.
 
 
 class ReadOnlyClient:
-    """A `Client` of a database in this process; `name` is its file."""
+    """A `Client` of a database in this process; `name` is its file. `add_flows` is called before logical flows are selected."""
 
-    def __init__(self, database: Database, name: str) -> None:
+    def __init__(self, database: Database, name: str, add_flows: Callable[[], None] | None = None) -> None:
         self._database, self._name = database, name
+        self._add_flows = add_flows
 
     def call(self, method: str, params: list[Any], /) -> Any:
         if method == "get_schema":
@@ -50,6 +51,8 @@ class ReadOnlyClient:
             raise ServerError("unknown method")
         if method != "transact" or any(operation["op"] != "select" for operation in params[1:]):
             raise CommandError(f"{self._name} is a file, which is only read; to change or watch a database, name its server")
+        if self._add_flows and any(operation.get("table") == "Logical_Flow" for operation in params[1:]):
+            self._add_flows()
         return transact_json(self._database, params[1:])
 
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
@@ -72,6 +75,12 @@ def selected(client: Client, module: ModuleType, selections: Sequence[Selection]
 def without_flows(client: Client, module: ModuleType) -> list[Change]:
     """All rows of a server except logical flows, as insertions."""
     return selected(client, module, [each for each in whole_tables(client, module) if each[0] != "Logical_Flow"])
+
+
+def rows_without_flows(store: Local) -> list[Change]:
+    """All rows of a file except logical flows, as insertions. No flow is decoded for this."""
+    tables = [data for data in store.database.tables.values() if data.table is not sb.LogicalFlow]
+    return [Change(data.table, uuid, None, row) for data in tables for uuid, row in data.rows.items()]
 
 
 def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_version: str = "") -> list[Change]:

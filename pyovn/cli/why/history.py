@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import count
 
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.copies import scratch, without_flows
+from pyovn.cli.copies import rows_without_flows, scratch, without_flows
 from pyovn.cli.why.history_log import Log, find_log
 from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix, with_untested_fix
@@ -150,7 +150,7 @@ class _Inquiry:
         """The history of traffic whose present answer depends on the hosts."""
         call = self.call
         if is_file(call.remote(SOUTHBOUND)):
-            rows = [row for row in call.host.database(sb, call.remote(SOUTHBOUND)).take_changes() if row.table is not sb.LogicalFlow]
+            rows = rows_without_flows(call.host.database(sb, call.remote(SOUTHBOUND)))
         else:
             rows = without_flows(call.open(SOUTHBOUND).client, sb)
         search, trial = self.search(rows, server)

@@ -307,10 +307,10 @@ class QuestionRun:
 
     def _rows(self, schema: ModuleType) -> list[Change]:
         """All rows of a database except logical flows."""
-        from pyovn.cli.copies import without_flows
+        from pyovn.cli.copies import rows_without_flows, without_flows
 
         if is_file(self.remote(schema.SCHEMA)):
-            return [each for each in self._file(schema).take_changes() if each.table.__table__ != "Logical_Flow"]
+            return rows_without_flows(self._file(schema))
         return without_flows(self.open(schema.SCHEMA).client, schema)
 
 

@@ -177,7 +177,7 @@ def load(world: World, path: str) -> tuple[Database, Contents]:
     """Load the database in a file read-only: the file is not locked, and commits are not written to it."""
     with gc_paused():
         contents = read_file(world.storage, path, members=msgspec.Raw)
-        database = _empty(contents, path, world.classes, world.new_uuid)
+        database = empty_database(contents, path, world.classes, world.new_uuid)
         contents = _without_unknown_table(contents, database, path)
         return _filled(database, contents, path), contents
 
@@ -299,7 +299,7 @@ def _decoded(record: dict[str, msgspec.Raw], path: str) -> dict[str, Any]:
         raise OvsdbError("syntax error", f"{path}: the schema: {error}") from None
 
 
-def _replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
+def replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str) -> dict[str, dict[str, Table]]:
     """The rows after replaying all records; members are decoded row by row."""
     rows: dict[str, dict[str, Table]] = {name: {} for name in database.tables}
     version = database.new_uuid()
@@ -322,14 +322,14 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
             raise OvsdbError("unknown table", f"No table named {name}.")
         data, table = database.tables[name], rows[name]
         texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
-        inserted = _new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
+        inserted = new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
         table |= inserted
         for uuid, columns in texts.items():
             if uuid not in inserted:
-                _replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
+                replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
 
 
-def _new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> dict[str, Table]:
+def new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> dict[str, Table]:
     """Decode inserted rows as a batch. Returns no rows if any needs the row-by-row decoder."""
     with contextlib.suppress(*UNUSUAL):
         if all(map(UUID.match, texts)):
@@ -338,7 +338,7 @@ def _new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> d
     return {}
 
 
-def _replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: Any, how: tuple[bool, str]) -> None:
+def replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: Any, how: tuple[bool, str]) -> None:
     is_diff, version = how
     if not UUID.match(uuid):
         raise OvsdbError("syntax error", f'"{uuid}" is not a valid UUID')
@@ -360,16 +360,16 @@ def database_of(world: World, contents: Contents, path: str) -> Database:
 
 def database_of_records(contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for) -> Database:
     """Like `database_of`, for callers that have no `World` because they do not access files."""
-    return _filled(_empty(contents, path, classes, new_uuid), contents, path)
+    return _filled(empty_database(contents, path, classes, new_uuid), contents, path)
 
 
-def _empty(contents: Contents, path: str, classes: FindClasses, new_uuid: Callable[[], str]) -> Database:
+def empty_database(contents: Contents, path: str, classes: FindClasses, new_uuid: Callable[[], str]) -> Database:
     schema = schema_from_json(_decoded(contents.records[0], path))
     return Database(schema, classes(schema), new_uuid)
 
 
 def _filled(database: Database, contents: Contents, path: str) -> Database:
-    database.fill(_replayed(database, contents.records[1:], path))
+    database.fill(replayed(database, contents.records[1:], path))
     return database
 
 

@@ -47,12 +47,14 @@ def _read(target: Target) -> Client:
     reach_packages()
     from pyovn.cli.copies import ReadOnlyClient
     from pyovn.programs.client.database_copy import CopyError, read_for_queries
+    from pyovn.programs.client.southbound_file import SouthboundFile
     from pyovn.schemas import nb, sb
 
     try:
-        return ReadOnlyClient(read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes), target.remotes)
+        store = read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes)
     except CopyError as error:
         raise CommandError(str(error)) from None
+    return ReadOnlyClient(store.database, target.remotes, store.add_flows if isinstance(store, SouthboundFile) else None)
 
 
 def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:

@@ -19,6 +19,7 @@ from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Interest
 from pyovn.ovsdb.client.local import Local
@@ -29,13 +30,15 @@ from pyovn.ovsdb.foreign import RECORD, Misfit, fill_unchecked, rows_in_database
 from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
 from pyovn.ovsdb.storage.cluster_file import database_in, standalone_file
 from pyovn.ovsdb.storage.database_file import World, database_of
+from pyovn.ovsdb.storage.deferred import DeferredRows, database_without
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, Contents, decode, records
 from pyovn.ovsdb.store import Store
+from pyovn.programs.client.southbound_file import FileFlows, SouthboundFile
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world, new_uuid
 from pyovn.runtime.io.tls import Tls
-from pyovn.schemas import nb, sb
+from pyovn.schemas import classes_for, nb, sb
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.zones.outline import Outline
@@ -65,14 +68,16 @@ def is_remote(where: str) -> bool:
 def read_database(module: ModuleType, path: str) -> Local:
     """Read the database in a file into this release's row classes; raises `CopyError` on failure. The rows need to meet only the
     constraints of the file's own schema. An incomplete last record is ignored with a warning.
+
+    The flows of a southbound file are built when they are read (`SouthboundFile`).
     """
-    return _of_this_release(module, _read(module, path))
+    return _store(module, path, *_read(module, path))
 
 
-def read_for_queries(module: ModuleType, path: str) -> Database:
+def read_for_queries(module: ModuleType, path: str) -> Local:
     """Like `read_database`, for a client that asks for the schema. The file of a newer release keeps its own."""
-    found = _read(module, path)
-    return found if _origin(module, found) else _of_this_release(module, found).database
+    found, flows = _read(module, path)
+    return Local(found) if _origin(module, found) else _store(module, path, found, flows)
 
 
 class FileSource:
@@ -93,7 +98,7 @@ class FileSource:
         module = nb if self.database == nb.SCHEMA else sb
         with self._reading() as data:
             # The flows of a cut southbound file may be of any age, and the northbound file can replace them.
-            return _of_this_release(module, _read(module, self.name, data, must_be_whole=module is sb)).take_changes()
+            return _store(module, self.name, *_read(module, self.name, data, must_be_whole=module is sb)).take_changes()
 
     def outline(self) -> Outline:
         from pyovn.diagnostics.zones.outline import outline_of_records
@@ -109,25 +114,42 @@ class FileSource:
             return any(uuid.encode() in data for uuid in uuids)
 
 
-def _read(module: ModuleType, path: str, data: bytes | None = None, *, must_be_whole: bool = False) -> Database:
-    found, contents = read_records(module.SCHEMA, path, data)
+def _read(module: ModuleType, path: str, data: bytes | None = None, *, must_be_whole: bool = False) -> tuple[Database, DeferredRows | None]:
+    """The database in a file, in the file's own schema, and the logical flows if they are not in that database."""
+    world = disk_world(classes_for)
+    with _as_copy_error(path), gc_paused():
+        contents = _whole_records(world, world.storage.read(path) if data is None else data, path)
+        found, flows = database_without(world, contents, path, sb.LogicalFlow.__table__)
+        _require_name(found, module.SCHEMA, path)
+        if flows is not None and _origin(module, found):
+            # The record of the contents that do not fit into this release's rows must cover all flows.
+            flows.data.add(dict(zip(flows, flows.some(flows))))
+            flows = None
     if contents.warning and must_be_whole:
         raise CopyError(f"{path} is cut off, so it is not used")
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
-    return found
+    return found, flows
+
+
+def _store(module: ModuleType, path: str, found: Database, flows: DeferredRows | None) -> Local:
+    database = _of_this_release(module, found)
+    return Local(database) if flows is None else SouthboundFile(database, FileFlows(flows, path))
 
 
 def database_from(module: ModuleType, backup: bytes, name: str) -> Local:
     """The database in the output of `ovsdb-client backup`."""
-    return _of_this_release(module, database_in(disk_world(tables_for), backup, name))
+    return Local(_of_this_release(module, database_in(disk_world(classes_for), backup, name)))
 
 
-def _of_this_release(module: ModuleType, found: Database) -> Local:
-    copy, classes = Database(schema_of(module), {**tables_of(module), **RECORD}, new_uuid), tables_of(module)
+def _of_this_release(module: ModuleType, found: Database) -> Database:
+    classes = tables_of(module)
     origin = _origin(module, found)
+    if not origin and all(classes.get(name) is data.table for name, data in found.tables.items()):
+        return found
+    copy = Database(schema_of(module), {**classes, **RECORD}, new_uuid)
     fill_unchecked(copy, [*origin, *(row for row in rows_in_database(classes, found) if origin or row.table is not Misfit)])
-    return Local(copy)
+    return copy
 
 
 def _origin(module: ModuleType, found: Database) -> list[Change]:
@@ -146,9 +168,13 @@ def read_records(name: str, path: str, data: bytes | None = None) -> tuple[Datab
     with _as_copy_error(path):
         contents = _whole_records(world, world.storage.read(path) if data is None else data, path)
         database = database_of(world, contents, path)
+    _require_name(database, name, path)
+    return database, contents
+
+
+def _require_name(database: Database, name: str, path: str) -> None:
     if database.schema.name != name:
         raise CopyError(f"{path} is a database {database.schema.name}; {name} is needed here")
-    return database, contents
 
 
 @contextmanager
@@ -200,7 +226,9 @@ def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
 def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None, tls: Tls) -> Store:
     """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is none."""
     if not is_remote(where):
-        return read_database(module, where)
+        store = read_database(module, where)
+        needs_flows = tables is None or sb.LogicalFlow in tables
+        return store if needs_flows else Local(store.database)
     loop, replica = Loop(), Replica(module, remotes_of(where, new_uuid()), tables=tables)
     link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
     loop.add(link)
