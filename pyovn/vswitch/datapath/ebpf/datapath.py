@@ -27,11 +27,11 @@ from pyovn.packet.flow import SCTP, PacketFields, empty_flow
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import DpAction, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.actions import Clone, Controller, DpAction, Meter, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.ebpf import keys
-from pyovn.vswitch.datapath.ebpf.actions import Step, UnsupportedError, encode
+from pyovn.vswitch.datapath.ebpf.actions import Step, Steps, UnsupportedError, encode
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
-from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel, TableSizes
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason
 from pyovn.vswitch.datapath.ebpf.tables import (
@@ -61,6 +61,8 @@ REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
 NARROWED, GROWING = counter("ebpf_flow_narrowed"), counter("ebpf_flow_table_growing", "dpif_flow_put_error")
 RESERVED_MASKS, MAX_NARROWED = 32, 4096
 GROWTH = 4
+LOG_INTERVAL_S = 60.0
+"""The minimum time between two equal log lines about a table without room."""
 _BLOCKS_AT_ONCE = 32
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
@@ -111,8 +113,10 @@ class EbpfDatapath:
         self._owners: dict[KernelFlow, _Installed] = {}
         self._unreported: dict[_Installed, None] = {}
         """The megaflows with hits that the revalidator does not know yet."""
-        self.max_slots = self._flows.slots
-        """The size up to which the flow table may grow."""
+        self.max_sizes = self._sizes()
+        """The sizes up to which the tables may grow."""
+        self._quiet_until: dict[str, float] = {}
+        """For each log line about a table without room, the earliest time to repeat it."""
         self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, MaskedKey]] = OrderedDict()
         """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its key in
         `_Installed.flows`.
@@ -121,6 +125,7 @@ class EbpfDatapath:
         """The kernel flows that a previous ovs-vswitchd has left."""
         for flow in self.inherited:
             self._actions.inherit(self._flows.first_action(flow))
+        self._actions.reserve_spare_slots()
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
         # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep the generation
         # that it had inherited instead.
@@ -190,15 +195,16 @@ class EbpfDatapath:
         mask = keys.mask_of(megaflow.mask, eth_type, not recirc_id, packet.tunnel is not None)
         try:
             actions = self._install(installed, key, mask)
-            handle.placed = None if actions is None else (megaflow.metered_actions(), actions)
+            handle.placed = megaflow.metered_actions(), actions
         except FullError:
-            _count_full_table(is_final=self._flows.slots >= self.max_slots)
+            self._note_full_table()
         except UnsupportedError:
             pass
 
-    def _install(self, installed: _Installed, key: bytes, wanted: int) -> Actions | None:
-        """Add a kernel flow with the widest mask that fits, and return its actions. No mask fits only if a previous process's masks fill
-        the list.
+    def _install(self, installed: _Installed, key: bytes, wanted: int) -> Actions:
+        """Add a kernel flow with the widest mask that fits, and return its actions.
+
+        Raises `FullError` if a table has no room. No mask fits only if a previous process's masks fill the list.
         """
         for mask, reserve in _masks_for(wanted, installed.eth_type):
             flow_key = masked(key, mask)
@@ -214,7 +220,22 @@ class EbpfDatapath:
             if mask != wanted:
                 self._add_narrowed(flow, installed, flow_key)
             return actions
-        return None
+        raise FullError
+
+    def _note_full_table(self) -> None:
+        """Count a flow or an action list without room, and log it from time to time."""
+        if self.wanted_sizes() is None:
+            TABLE_FULL.count += 1
+            level = logging.WARNING
+            text = "a table of the eBPF datapath is full, so more packets take the slow path; a higher other_config:flow-limit enlarges it"
+        else:
+            GROWING.count += 1
+            level = logging.INFO
+            text = "a table of the eBPF datapath is full, so more packets take the slow path until it has grown"
+        now = time.monotonic()
+        if now >= self._quiet_until.get(text, now):
+            self._quiet_until[text] = now + LOG_INTERVAL_S
+            log.log(level, text)
 
     def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: MaskedKey) -> None:
         if not NARROWED.count:
@@ -305,16 +326,28 @@ class EbpfDatapath:
             if handle.placed is not None and handle.placed[0] is actions:
                 first, key = handle.placed[1].first, handle.key
             else:
-                first, key = self._place(actions, packet.flow[slot.ETH_TYPE]).first, self._metadata(handle, packet.flow)
+                steps = encode(actions, packet.flow[slot.ETH_TYPE], self._kernel.numbers)
+                first = self._place_for_packet(steps).first
+                key = self._metadata(handle, packet.flow)
         except UnsupportedError:
             return False
         except FullError:
-            _count_full_table(is_final=self._flows.slots >= self.max_slots)
-            return True
+            # ovs-vswitchd now executes the actions one by one. If there is only one, waiting upcalls hold all reserved slots.
+            if len(actions) == 1 and not isinstance(actions[0], (Clone, Controller, Meter)):
+                REFUSED.count += 1
+                return True
+            return False
         _count_sent(actions, 1, len(frame))
         if first and not self._upcalls.execute(frame, key, first, handle.mru):
             REFUSED.count += 1
         return True
+
+    def _place_for_packet(self, steps: Steps) -> Actions:
+        try:
+            return self._actions.place(steps)
+        except FullError:
+            self._note_full_table()
+        return self._actions.place_once(steps, self._upcalls.awaited_actions)
 
     def _metadata(self, handle: _Handle, flow: PacketFields) -> bytes:
         """The key of a packet that ovs-vswitchd has made or may have changed."""
@@ -366,11 +399,20 @@ class EbpfDatapath:
         for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
             self._upcalls.execute(frame, upcall.key, upcall.action, is_single=True)
 
-    def wanted_slots(self) -> int:
-        """The size to which the flow table should grow now; 0 if it has room, or has reached `max_slots`."""
-        if self._flows.slots < self.max_slots and (self._flows.is_crowded() or self._actions.is_crowded()):
-            return min(GROWTH * self._flows.slots, self.max_slots)
-        return 0
+    def _sizes(self) -> TableSizes:
+        return TableSizes(self._flows.slots, self._actions.slots)
+
+    def wanted_sizes(self) -> TableSizes | None:
+        """The sizes to which the tables should grow now; None if each has room, or has reached its maximum."""
+        flows = self._flows.slots
+        if self._flows.is_crowded():
+            flows = _grown(flows, self.max_sizes.flows)
+        actions = self._actions.slots
+        if self._actions.is_crowded():
+            actions = _grown(actions, self.max_sizes.actions)
+        if flows == self._flows.slots and actions == self._actions.slots:
+            return None
+        return TableSizes(flows, actions)
 
     def fill_new_maps(self) -> Iterator[None]:
         """Copy the actions and flows to the maps of `Kernel.load_with_new_flow_maps`, in steps."""
@@ -385,6 +427,8 @@ class EbpfDatapath:
     def tidy(self) -> None:
         """Free unused actions, and sort the masks by their hits."""
         self._actions.tidy()
+        self._actions.reclaim_spare_slots(self._upcalls.awaited_actions)
+        self._actions.reserve_spare_slots()
         self._flows.sort_masks()
 
 
@@ -403,16 +447,9 @@ def _masks_for(wanted: int, eth_type: int) -> Iterator[tuple[int, int]]:
     yield keys.EXACT, 0
 
 
-def _count_full_table(*, is_final: bool) -> None:
-    """Count a flow or action list without room. Unless `is_final`, the table is about to grow."""
-    if not is_final:
-        GROWING.count += 1
-        return
-    if not TABLE_FULL.count:
-        log.warning(
-            "a table of the eBPF datapath is full, so more packets take the slow path; a higher other_config:flow-limit enlarges it"
-        )
-    TABLE_FULL.count += 1
+def _grown(slots: int, limit: int) -> int:
+    """The next size of a crowded table. It never shrinks, even if the limit has become lower."""
+    return max(slots, min(GROWTH * slots, limit))
 
 
 def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:

@@ -12,7 +12,7 @@ import secrets
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from itertools import compress, count
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.ebpf.language import Map, offsetof
 from pyovn.ebpf.linking import Image
@@ -51,12 +51,26 @@ needs a conversion in `leftovers`.
 PROGRAMS = (programs.receive, upkeep.upkeep)
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
+ACTIONS_PER_FLOW = 4
+"""The ratio between the tables of actions and of flows, at their first and at their largest size."""
 
 
-def _flow_lengths(slots: int) -> dict[Map[Any], int]:
-    """The lengths of the maps that grow with the flows. A small table gets more actions, because a packet is lost if they have no room."""
-    actions = max(slots, min(4 * slots, ACTIONS.length))
-    return {FLOWS: slots, FLOW_INDEX: slots // ENTRIES_IN_USE, STATISTICS: SHARDS * slots, SHAPE: 1, ACTIONS: actions}
+class TableSizes(NamedTuple):
+    """The numbers of slots in the two tables that grow."""
+
+    flows: int
+    actions: int
+
+
+def _flow_lengths(sizes: TableSizes) -> dict[Map[Any], int]:
+    """The lengths of the maps that are replaced when a table grows."""
+    return {
+        FLOWS: sizes.flows,
+        FLOW_INDEX: sizes.flows // ENTRIES_IN_USE,
+        STATISTICS: SHARDS * sizes.flows,
+        SHAPE: 1,
+        ACTIONS: sizes.actions,
+    }
 
 
 class Kernel:
@@ -106,7 +120,7 @@ class Kernel:
         for name in list(inherited):
             if not name.startswith(prefix) or self.has_new_table:
                 os.close(inherited.pop(name).descriptor)
-        lengths = _flow_lengths(flow_slots)
+        lengths = _flow_lengths(TableSizes(flow_slots, ACTIONS_PER_FLOW * flow_slots))
         lengths |= {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots), SOURCE_INDEX: source_buckets_for(slots)}
         return Maps(prefix, inherited, lengths)
 
@@ -114,9 +128,9 @@ class Kernel:
         self.maps.array(SHAPE)[0] = Shape(self.maps.array(FLOWS).length, self.maps.array(FLOW_INDEX).length)
         return self.maps.load(image)
 
-    def load_with_new_flow_maps(self, flow_slots: int) -> int:
+    def load_with_new_flow_maps(self, sizes: TableSizes) -> int:
         """Replace the maps of flows and actions by empty ones, and return a program that uses them, for `use_program`."""
-        self.maps.replace(_flow_lengths(flow_slots))
+        self.maps.replace(_flow_lengths(sizes))
         return self._load(self._image)
 
     def use_program(self, program: int) -> None:

@@ -17,7 +17,7 @@ from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, pack
 from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
-from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME, Kernel
+from pyovn.vswitch.datapath.ebpf.kernel import ACTIONS_PER_FLOW, UPCALL_TAP_NAME, Kernel, TableSizes
 from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
 from pyovn.vswitch.datapath.ebpf.link_inlet import link_inlet
 from pyovn.vswitch.datapath.ebpf.ports import Ports
@@ -51,9 +51,11 @@ DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_
 bytes.
 """
 FIRST_FLOW_SLOTS, MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 13, 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 550 bytes, with its
-counters and one action.
+"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 440 bytes, with its
+counters.
 """
+MAX_ACTION_SLOTS = 2 * MAX_FLOW_SLOTS
+"""The bound of the size to which the table of actions may grow. An entry takes 112 bytes."""
 GROWTH_PAUSE_S = 0.016
 """The pause after each share of time for copying flows. The table grows during bursts of misses, which need most of the core."""
 _FIRST_WARNINGS = {
@@ -94,34 +96,39 @@ class EbpfProvider:
         self._links.add_inlet(self._inlet)
         self._repairing, self._recreating = Chore(context.worker, self._repair, interval_s=TURN_S), Chore(context.worker, self._recreate)
         self._growing, self._may_grow_at = Chore(context.worker, self._grow), 0.0
-        self.datapath.max_slots = self._flow_slots()
+        self.datapath.max_sizes = self._max_sizes()
 
-    def _flow_slots(self) -> int:
-        """The size to which the flow table may grow: 25% above `flow-limit`, because a deleted flow's entry rests for some seconds."""
-        return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
+    def _max_sizes(self) -> TableSizes:
+        """The sizes to which the tables may grow. Flows get 25% more than `flow-limit`, because a deleted flow's entry rests for some
+        seconds.
+        """
+        wanted = self._switch.ofproto.rounds.flow_limit * 5 // 4
+        flows = max(MIN_FLOW_SLOTS, min(wanted, MAX_FLOW_SLOTS))
+        actions = max(flows, min(ACTIONS_PER_FLOW * flows, MAX_ACTION_SLOTS))
+        return TableSizes(flows, actions)
 
     async def _grow(self) -> None:
         """Enlarge the maps of flows and actions. Packets use the old ones until the new ones have all flows."""
-        slots = self.datapath.wanted_slots()
-        if not slots or self._loop.now() < self._may_grow_at:
+        sizes = self.datapath.wanted_sizes()
+        if sizes is None or self._loop.now() < self._may_grow_at:
             return
         try:
-            program = await in_worker(self._kernel.load_with_new_flow_maps, slots)
+            program = await in_worker(self._kernel.load_with_new_flow_maps, sizes)
         except OSError as error:
-            log.warning("the flow table of the eBPF datapath cannot grow (%s), so more packets may take the slow path", error.strerror)
+            log.warning("the tables of the eBPF datapath cannot grow (%s), so more packets may take the slow path", error.strerror)
             self._may_grow_at = self._loop.now() + GROWTH_RETRY_S
             return
         await self._run_in_steps(self.datapath.fill_new_maps())
         await in_worker(self._kernel.use_program, program)
         await self._run_in_steps(self.datapath.drop_old_maps())
-        log.info("the flow table of the eBPF datapath has grown to %d entries", slots)
+        log.info("the tables of the eBPF datapath have grown to %d flows and %d actions", sizes.flows, sizes.actions)
 
     async def _run_in_steps(self, steps: Iterator[None]) -> None:
         while not self._switch.ofproto.budget.run(steps):
             await in_worker(time.sleep, GROWTH_PAUSE_S)
 
     def _grow_if_crowded(self) -> None:
-        if self.datapath.wanted_slots():
+        if self.datapath.wanted_sizes() is not None:
             self._growing.request(self._may_grow_at)
 
     def _read(self) -> None:
@@ -148,6 +155,7 @@ class EbpfProvider:
                 self._switch.receive(packet.port or None, packet, now)
         except Exception as error:
             log_skipped("a packet from the kernel", error)
+        upcalls.note_served(upcall)
         self._grow_if_crowded()
         if self._switch.ofproto.lost != lost:
             upcalls.refund(upcall, -1)
@@ -180,7 +188,7 @@ class EbpfProvider:
         if lacks_slots:
             self._renew()
             return
-        self.datapath.max_slots = self._flow_slots()
+        self.datapath.max_sizes = self._max_sizes()
         settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
         settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
@@ -36,6 +36,8 @@ REST_S = 5.0
 """The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it has waited
 longer.
 """
+MAX_SPARE_SLOTS = 4096
+"""A sixteenth of the table of actions, up to this many slots, is reserved for packets whose actions have no other room."""
 _ACTION: Final = Struct("=4I")
 _FLOW: Final = Struct("=II")
 """The start of a `flow_table.Flow`, which its values follow."""
@@ -108,6 +110,11 @@ class ActionTable:
         self.steps: dict[int, Step] = {}
         """The encoded actions by their index in the map. An entry stays until the index is reused."""
         self._known: dict[Steps, Actions] = {}
+        self._spare: deque[int] = deque()
+        """The reserved slots that are free, the longest unused first."""
+        self._spare_count = 0
+        self._lent: list[Actions] = []
+        """The action lists in reserved slots, oldest first."""
         self._meter_slots: dict[MeterState, int] = {}
         self._meter_users: Counter[MeterState] = Counter()
         self.inherited_ports: set[int] = set()
@@ -121,20 +128,61 @@ class ActionTable:
         if placed is None:
             placed = Actions(0, [], [])
             try:
-                placed.first = self._write(steps, placed)
+                placed.first = self._write(steps, placed, self._numbers.take)
             except FullError:
                 self._free(placed)
                 raise
             self._known[steps] = placed
         return placed
 
-    def _write(self, steps: Steps, placed: Actions) -> int:
+    def reserve_spare_slots(self) -> None:
+        """Reserve the slots for `place_once`, as far as there is room. Call this only after `inherit`."""
+        wanted = min(self.slots // 16, MAX_SPARE_SLOTS)
+        with suppress(FullError):
+            while self._spare_count < wanted:
+                self._spare.append(self._numbers.take())
+                self._spare_count += 1
+
+    def place_once(self, steps: Steps, awaited: Callable[[], set[int]]) -> Actions:
+        """Write an action list to the reserved slots, for one packet that is injected at once.
+
+        The kernel executes an injected packet during the write. So these slots need no grace period, unless an upcall refers to them.
+        `awaited` returns the actions of the upcalls that are not served yet.
+        """
+        if len(self._spare) < _size_of(steps):
+            self.reclaim_spare_slots(awaited)
+        placed = Actions(0, [], [])
+        self._lent.append(placed)
+        placed.first = self._write(steps, placed, self._take_spare)
+        return placed
+
+    def _take_spare(self) -> int:
+        if not self._spare:
+            raise FullError
+        return self._spare.popleft()
+
+    def reclaim_spare_slots(self, awaited: Callable[[], set[int]]) -> None:
+        """Free the action lists of `place_once` that no waiting upcall refers to."""
+        if not self._lent:
+            return
+        needed = awaited()
+        kept = []
+        for placed in self._lent:
+            if needed.isdisjoint(placed.slots):
+                self._spare.extend(placed.slots)
+                self._release_meters(placed)
+            else:
+                kept.append(placed)
+        self._lent = kept
+
+    def _write(self, steps: Steps, placed: Actions, take_slot: Callable[[], int]) -> int:
         following = 0
         for step in reversed(steps):
-            other = step.other if isinstance(step.other, int) else self._write(step.other, placed)
+            other = step.other if isinstance(step.other, int) else self._write(step.other, placed, take_slot)
             meter = step.subject if step.kind is Kind.METER else None
             number = self._use_meter(meter, placed) if isinstance(meter, MeterState) else step.number
-            placed.slots.append(at := self._numbers.take())
+            at = take_slot()
+            placed.slots.append(at)
             self.array[at] = content = _ACTION.pack(step.kind, following, other, number) + step.arguments
             if self._smaller is not None:
                 self._smaller[at] = content
@@ -160,8 +208,12 @@ class ActionTable:
         kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(meter.drop_buckets)
         kernel.step_ns = int(meter.step_s * 1e9)
 
+    @property
+    def slots(self) -> int:
+        return self._numbers.length
+
     def is_crowded(self) -> bool:
-        return self._numbers.has_used(4) and self.array.length < ACTIONS.length
+        return self._numbers.has_used(2)
 
     def add_map(self, maps: Maps) -> None:
         """Copy the actions to the new, larger map of `maps`. Both maps get the further actions until `drop_old_map`."""
@@ -184,6 +236,9 @@ class ActionTable:
     def _free(self, placed: Actions) -> None:
         for at in placed.slots:
             self._numbers.give_back(at)
+        self._release_meters(placed)
+
+    def _release_meters(self, placed: Actions) -> None:
         for meter in placed.meters:
             self._meter_users[meter] -= 1
             if not self._meter_users[meter]:
@@ -219,6 +274,15 @@ class ActionTable:
             elif action.kind in (Kind.OUTPUT, Kind.TUNNEL):
                 self.inherited_ports.add(action.number)
             at = action.next
+
+
+def _size_of(steps: Steps) -> int:
+    """The number of slots that an action list takes, with its branches."""
+    size = len(steps)
+    for step in steps:
+        if not isinstance(step.other, int):
+            size += _size_of(step.other)
+    return size
 
 
 def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:

@@ -90,6 +90,8 @@ class Upcalls:
         self._destinations = _Backlogs(maps.array(upcall.DESTINATIONS))
         self._read: deque[int] = deque()
         self._is_read: set[int] = set()
+        self._unserved: set[Upcall] = set()
+        """The upcalls that refer to an action, from `read` until `note_served`."""
         self._sent = 0
         self.reclaim_tickets(0)
         for backlogs in (self._ports, self._urgent, self._destinations):
@@ -111,8 +113,25 @@ class Upcalls:
             new.cost = upcall.cost_of(new.rest) if self._is_first(number) else 0
             if new.rest:
                 new.frame = (self._fragments.whole(new.frame, new.datagram, new.rest, new.sent_ns) or b"") if new.cost else b""
+            if new.action:
+                self._unserved.add(new)
             found.append(new)
         return found
+
+    def note_served(self, served: Upcall) -> None:
+        self._unserved.discard(served)
+
+    def awaited_actions(self) -> set[int]:
+        """The indexes of the actions that waiting upcalls refer to, whether these have been read or not."""
+        actions = {each.action for each in self._unserved}
+        for number, _ in self._unread_tickets():
+            actions.add(self._ticket(number).action)
+        return actions
+
+    def _unread_tickets(self) -> list[tuple[int, int]]:
+        """The number of each ticket whose frame has not been read, and the time when it was taken."""
+        times: list[int] = self._tickets.words[:: self._tickets.stride // 8].tolist()
+        return [(number, sent_ns) for number, sent_ns in enumerate(times) if sent_ns > 0 and number not in self._is_read]
 
     def _ticket(self, number: int) -> Upcall:
         return Upcall(_TICKET.unpack_from(self._tickets.memory, number * self._tickets.stride))
@@ -144,8 +163,8 @@ class Upcalls:
         ignored.
         """
         until, ports = time.monotonic_ns() - age_ns, []
-        for number, sent_ns in enumerate(self._tickets.words[:: self._tickets.stride // 8].tolist()):
-            if 0 < sent_ns <= until and number not in self._is_read:
+        for number, sent_ns in self._unread_tickets():
+            if sent_ns <= until:
                 lost = self._ticket(number)
                 ports.append(lost.port)
                 self.refund(lost, upcall.cost_of(lost.rest))
