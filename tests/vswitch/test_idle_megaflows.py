@@ -10,7 +10,8 @@ from pyovn.ovsdb.operation import EVERY, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath import idle
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
-from tests.vswitch.board import make_board, udp
+from tests.vswitch.board import ethernet, make_board, udp
+from tests.vswitch.test_bonds import BROADCAST, GUEST, OUTSIDE, ask, bonded, frame
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 
@@ -99,3 +100,39 @@ def test_idle_megaflow_ends_with_the_ethernet_address_that_it_has_learned(board)
     assert origins(board)
     wait(board, 300)
     assert not origins(board)
+
+
+def test_address_that_returns_to_its_former_port_misses_and_is_learned_at_once(board):
+    board.add("actions=normal")
+    board.send("p3", frame(OUTSIDE))
+    for port in ("p1", "p1", "p2"):
+        board.send(port, frame(GUEST, OUTSIDE))
+        wait(board, 2)
+    wait(board, 12)
+    assert "p1" not in origins(board)
+    assert "p2" in origins(board)
+    board.send("p1", frame(GUEST, OUTSIDE))
+    assert board.send("p3", frame(OUTSIDE, GUEST)) == [("p1", frame(OUTSIDE, GUEST))]
+
+
+def test_megaflow_whose_address_was_flushed_before_it_became_idle_is_not_kept(board):
+    board.add("actions=normal")
+    board.send("p1", frame(GUEST))
+    wait(board, 2)
+    ask(board, "fdb/flush", "br0")
+    wait(board, 2)
+    wait(board, 12)
+    assert not origins(board)
+
+
+def test_megaflow_of_a_gratuitous_arp_is_not_kept_on_a_bridge_with_a_bond():
+    """The next announcement must lock the address before the physical switch reflects it."""
+    board = bonded(bond_mode="balance-slb")
+    board.switch.userspace.keeps_idle_megaflows = True
+    address = bytes([10, 0, 0, 1])
+    request = bytes.fromhex("0001 0800 06 04 0001") + OUTSIDE.to_bytes(6) + address + bytes(6) + address
+    board.send("p2", ethernet(OUTSIDE, BROADCAST, 0x806, request))
+    for _ in range(8):
+        wait(board, 2)
+    assert "p2" not in origins(board)
+    assert "p1" in origins(board)

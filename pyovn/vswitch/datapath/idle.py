@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from pyovn.core.coverage import counter
-from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow
+from pyovn.vswitch.datapath.megaflow import LearnAddress, Learning, Megaflow
 from pyovn.vswitch.datapath.revalidator import BATCH, is_worth_keeping, remove
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
@@ -38,13 +38,26 @@ def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
 def _may_wait(megaflow: Megaflow) -> bool:
     """Whether it does no harm if the next packet of an idle megaflow causes no miss.
 
-    The datapath's packets repeat a `learn` action only at the next round, and the learned flow may have expired meanwhile. An expired
-    Ethernet address is no problem, because it deletes the megaflows that have learned it.
+    The datapath's packets repeat their learning only at the next round. So the megaflow may stay only while that would change nothing.
     """
     for learning in megaflow.learning:
-        if not isinstance(learning, LearnAddress) or learning.hold:
+        if not _changes_nothing(learning):
             return False
     return not megaflow.is_slow and is_worth_keeping(megaflow)
+
+
+def _changes_nothing(learning: Learning) -> bool:
+    """Whether the tables are as this side effect would leave them.
+
+    Only the entry of an Ethernet address qualifies, because a change to it deletes the idle megaflows that learn it. A learned flow or
+    a multicast group can end unnoticed, and the lock after a gratuitous ARP is shorter than `max-idle`.
+    """
+    if not isinstance(learning, LearnAddress) or learning.hold:
+        return False
+    known = learning.bridge.macs.learned.get((learning.vlan, learning.address))
+    if known is None:
+        return False
+    return known.is_static or known.port == learning.port
 
 
 def remove_idle(ofproto: Ofproto, now: float) -> Iterator[None]:
