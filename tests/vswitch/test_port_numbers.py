@@ -19,3 +19,25 @@ def test_freed_numbers_are_reused_last_and_oldest_first():
     assert choose(numbers, others | {HIGHEST_GIVEN}, ()) == 5
     assert choose(numbers, others | {HIGHEST_GIVEN, 5}, ()) == 7
     assert choose(numbers, others | {HIGHEST_GIVEN, 5, 7}, ()) is None
+
+
+def test_number_that_was_only_reserved_comes_before_freed_ones():
+    numbers = PortNumbers(last=HIGHEST_GIVEN - 2)
+    assert choose(numbers, (), {HIGHEST_GIVEN - 1}) == HIGHEST_GIVEN
+    leave(numbers, HIGHEST_GIVEN)
+    assert choose(numbers, range(HIGHEST_GIVEN - 1), ()) == HIGHEST_GIVEN - 1
+
+
+def test_choice_examines_few_numbers_after_all_have_been_used():
+    examined = []
+
+    class Nothing:
+        def __contains__(self, number):
+            examined.append(number)
+            return False
+
+    numbers = PortNumbers()
+    for _ in range(HIGHEST_GIVEN):
+        leave(numbers, choose(numbers, (), ()))
+    assert choose(numbers, Nothing(), ()) == 1
+    assert len(examined) < 10

@@ -117,7 +117,7 @@ class Netlink:
 
     def exchange(self, *messages: tuple[int, int, bytes]) -> list[Reply]:
         """Send several messages (type, flags, body) in one datagram; exactly one of them must produce a reply, which is returned."""
-        self._number += 1
+        self._number = self._number % 0xFFFFFFFF + 1
         self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []
         is_last = False
