@@ -15,14 +15,16 @@ from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET
 from pyovn.diagnostics.explain.result import Verdict
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.picture.network import picture
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.diagnostics.zones.agreement import Disagreement, disagreements
-from pyovn.diagnostics.zones.catalog import Catalog, Source, Zone
+from pyovn.diagnostics.zones.catalog import Catalog, Zone
 from pyovn.diagnostics.zones.drawing import Drawing, without_marks
 from pyovn.diagnostics.zones.join import Joined, unmarked
 from pyovn.diagnostics.zones.rows import ZoneRows, insertions
+from pyovn.diagnostics.zones.source import Source
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.foreign import RECORD
@@ -127,11 +129,14 @@ class Zones:
 
     def read(self, zone: Zone) -> ZoneRows:
         """Load a zone without keeping it. It is compiled here if it has no southbound database."""
-        northbound, southbound = zone.northbound.rows(), self.catalog.southbound_rows(zone)
-        if southbound is not None:
-            return ZoneRows(zone.name, northbound, southbound, has_hosts=True)
+        store, origin = zone.northbound.load()
+        northbound = store.take_changes()
+        if found := self.catalog.load_southbound(zone):
+            southbound, southbound_origin = found
+            provenance = Provenance(origin, southbound_origin)
+            return ZoneRows(zone.name, northbound, southbound.take_changes(), has_hosts=True, provenance=provenance)
         compiled = Preview(scratch(nb, northbound), scratch(sb))
-        return ZoneRows(zone.name, *map(_all_rows, (nb, sb), compiled.fetches), has_hosts=False)
+        return ZoneRows(zone.name, *map(_all_rows, (nb, sb), compiled.fetches), has_hosts=False, provenance=Provenance(origin, None))
 
     def network(self, zones: Iterable[Zone] = (), *, on_hosts: bool = True, outside: Outside = DEFAULTS) -> ZoneNetwork:
         """The network of some zones, or else of all."""

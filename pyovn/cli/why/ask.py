@@ -76,6 +76,9 @@ def _why(call: QuestionRun) -> int:
         raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
+    if call.bundle and options.keys() & {"history", "backup"}:
+        call.choose_only_zone("--history")
+        return _history(call, words, [])
     if call.bundle:
         return _across_zones(call, words)
     interfaces = [] if "no-hosts" in options else _interfaces(call)
@@ -124,8 +127,6 @@ def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str,
 
 
 def _across_zones(call: QuestionRun, words: list[str]) -> int:
-    if call.options.keys() & {"history", "backup"}:
-        raise CommandError("--history needs the files of one zone, not a directory, an archive or several zones")
     reach_packages()
     from pyovn.cli.why.across_zones import reply_across_zones
 

@@ -150,7 +150,7 @@ class _Inquiry:
         """The history of traffic whose present answer depends on the hosts."""
         call = self.call
         if is_file(call.remote(SOUTHBOUND)):
-            rows = rows_without_flows(call.host.database(sb, call.remote(SOUTHBOUND)))
+            rows = rows_without_flows(call.file(SOUTHBOUND))
         else:
             rows = without_flows(call.open(SOUTHBOUND).client, sb)
         search, trial = self.search(rows, server)

@@ -87,7 +87,8 @@ def _usual_files(call: QuestionRun) -> Iterator[str]:
 
 def _read(call: QuestionRun, file: str) -> Log:
     call.host.progress(f"reading {file}")
-    database, contents = call.host.records(NORTHBOUND, file)
+    source = call.northbound_source
+    database, contents = source.records() if source and source.name == file else call.host.records(NORTHBOUND, file)
     commits = past_commits(database, contents)
     # A conversion in a clustered file has no time of its own, and the reader gives it the present one.
     first = msgspec.json.decode(contents.records[1].get("_date", b"0")) if len(contents.records) > 1 else 0

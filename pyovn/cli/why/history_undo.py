@@ -100,7 +100,9 @@ def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> His
 
 
 def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> str:
-    options = [] if log.file == default_file(call) else [f"--file={log.file}"]
+    # `pyovn undo` cannot read a file in an archive. The server's own file has the same transactions.
+    is_collected = call.northbound_source is not None
+    options = [] if is_collected or log.file == default_file(call) else [f"--file={log.file}"]
     if "nb" in call.options and not is_file(call.remote(NORTHBOUND)):
         options.append(f"--db={call.remote(NORTHBOUND)}")
     options += (f"--{name}={value}" for name, value in call.options.items() if name in TLS)

@@ -9,6 +9,7 @@ from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.servers import ServedDatabase
+from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.diagnostics.network.errors import Unclear
@@ -24,9 +25,10 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.doctor.system import System
     from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.network.outside_model import Outside
+    from pyovn.diagnostics.network.provenance import Copy, Provenance
     from pyovn.diagnostics.network.view import ReadNetwork
     from pyovn.diagnostics.policy.preview import Preview
-    from pyovn.diagnostics.zones.catalog import Source
+    from pyovn.diagnostics.zones.source import Source
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
@@ -66,6 +68,12 @@ class HostAccess:
         """The database in a file. Raises `CommandError`."""
         raise CommandError(f"{name}: a remote begins with unix:, tcp: or ssl:")
 
+    def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
+        """Like `database`, with the origin of the rows."""
+        from pyovn.diagnostics.network.provenance import Copy
+
+        return self.database(schema, name), Copy(name)
+
     def records(self, database: str, name: str) -> tuple[Database, Contents]:
         """The database of this name in a file, in the file's own schema, and the file's records. Raises `CommandError`."""
         raise CommandError(f"{name}: this invocation of the command has no access to files")
@@ -76,9 +84,9 @@ class HostAccess:
 
     def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
         """The databases in a file, directory or archive. Raises `CommandError`."""
-        from pyovn.diagnostics.zones.catalog import LoadedSource
+        from pyovn.diagnostics.zones.source import LoadedSource
 
-        return [LoadedSource(name, schema.SCHEMA, self.database(schema, name).take_changes())]
+        return [LoadedSource(name, schema.SCHEMA, self.database(schema, name))]
 
     def progress(self, text: str) -> None:
         """Show the state of a long task on a terminal. The empty text erases it."""
@@ -154,7 +162,9 @@ class QuestionRun:
         self.localized: Callable[[Answer], Answer] = lambda answer: answer
         """Adds the availability zones to an answer about the result of `network`."""
         self._clients: list[Client] = []
-        self._files: dict[ModuleType, Local] = {}
+        self.northbound_source: Source | None = None
+        """The northbound database that `choose_only_zone` has chosen."""
+        self._files: dict[str, tuple[Local, Copy]] = {}
         self._copy: Preview | None = None
         self._outside: Outside | None = None
 
@@ -222,9 +232,9 @@ class QuestionRun:
     def zones(self) -> Zones:
         """The zones in the files, directories, archives and servers of the command line."""
         reach_packages()
-        from pyovn.cli.copies import selected, whole_tables
+        from pyovn.cli.copies import selected, unchecked, whole_tables
         from pyovn.cli.zones import Zones
-        from pyovn.diagnostics.zones.catalog import LoadedSource
+        from pyovn.diagnostics.zones.source import LoadedSource
         from pyovn.schemas import nb, sb
 
         sources: list[Source] = []
@@ -234,8 +244,27 @@ class QuestionRun:
                 sources += self.host.sources(module, name, self.note)
             else:
                 client = self.open(module.SCHEMA, name).client
-                sources.append(LoadedSource(name, module.SCHEMA, selected(client, module, whole_tables(client, module))))
+                store = unchecked(module, selected(client, module, whole_tables(client, module)))
+                sources.append(LoadedSource(name, module.SCHEMA, store, int(self.host.now() * 1000)))
         return Zones(sources, self.note, self.host.progress)
+
+    def choose_only_zone(self, option: str) -> None:
+        """Go on as if the command line named the files of the only zone in its directories and archives, which `option` needs."""
+        catalog = self.zones().catalog
+        if len(catalog.zones) > 1:
+            names = some_of([zone.northbound.name for zone in catalog.zones], 3)
+            raise CommandError(f"{option} needs the files of one zone; --nb=PATH#TEXT reads only the paths with TEXT. There are {names}")
+        (zone,) = catalog.zones
+        self.bundle = []
+        self.northbound_source = zone.northbound
+        self.options["nb"] = zone.northbound.name
+        self._files[NORTHBOUND] = zone.northbound.load()
+        if southbound := catalog.load_southbound(zone):
+            self.options["sb"] = southbound[1].name
+            self._files[SOUTHBOUND] = southbound
+        else:
+            self.options.pop("sb", None)
+            self.options["no-hosts"] = ""
 
     def _of_zones(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object]) -> ReadNetwork:
         network = self.zones().network_for(ends, ask, on_hosts="no-hosts" not in self.options, outside=self.outside())
@@ -279,18 +308,35 @@ class QuestionRun:
     def _is_compiled_here(self) -> bool:
         return is_file(self.remote(NORTHBOUND)) and "sb" not in self.options
 
-    def _file(self, schema: ModuleType) -> Local:
-        if schema not in self._files:
-            self._files[schema] = self.host.database(schema, self.remote(schema.SCHEMA))
-        return self._files[schema]
+    def file(self, database: str) -> Local:
+        """The rows of the northbound or southbound database, if it is a file."""
+        return self._opened(database)[0]
+
+    def _opened(self, database: str) -> tuple[Local, Copy]:
+        reach_packages()
+        from pyovn.schemas import nb, sb
+
+        if database not in self._files:
+            schema = nb if database == NORTHBOUND else sb
+            self._files[database] = self.host.open_file(schema, self.remote(database))
+        return self._files[database]
+
+    def _origin(self, database: str) -> Copy:
+        from pyovn.diagnostics.network.provenance import Copy
+
+        remote = self.remote(database)
+        return self._opened(database)[1] if is_file(remote) else Copy(remote, is_live=True)
+
+    def _provenance(self) -> Provenance:
+        from pyovn.diagnostics.network.provenance import Provenance
+
+        return Provenance(self._origin(NORTHBOUND), None if self._is_compiled_here() else self._origin(SOUTHBOUND))
 
     def _of_file(self, database: str) -> Fetch:
         reach_packages()
         from pyovn.diagnostics.database.fetch import fetch_in
-        from pyovn.schemas import nb, sb
 
-        schema = nb if database == NORTHBOUND else sb
-        return fetch_in(self._file(schema))
+        return fetch_in(self.file(database))
 
     def copy(self) -> Preview:
         """In-memory copies of both databases, with logical flows computed in this process. They are made on first use."""
@@ -310,7 +356,7 @@ class QuestionRun:
         from pyovn.cli.copies import rows_without_flows, without_flows
 
         if is_file(self.remote(schema.SCHEMA)):
-            return rows_without_flows(self._file(schema))
+            return rows_without_flows(self.file(schema.SCHEMA))
         return without_flows(self.open(schema.SCHEMA).client, schema)
 
 

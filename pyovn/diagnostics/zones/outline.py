@@ -9,25 +9,31 @@ from typing import Any, NamedTuple, TypeAlias
 
 import msgspec
 
-from pyovn.diagnostics.clouds.known import aliases
+from pyovn.diagnostics.clouds.known import CLOUDS, aliases
 from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.endpoints.names import machine_names
 from pyovn.diagnostics.network.balancers import without_port
-from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.plain import plain
+from pyovn.ovsdb.row import tables_of
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import RouterOptions
 
 Tables: TypeAlias = dict[str, dict[str, dict[str, Any]]]
 """For each table and UUID, some columns of the row as Python values."""
 
 _COLUMNS = {
     "NB_Global": ("name", "options"),
-    "Logical_Switch": (),
-    "Logical_Router": (),
+    "Logical_Switch": ("name", "external_ids"),
+    "Logical_Router": ("name", "external_ids", "options"),
     "Logical_Switch_Port": ("name", "type", "addresses", "dynamic_addresses", "external_ids", "options"),
     "Logical_Router_Port": ("name", "networks"),
     "NAT": ("external_ip",),
-    "Load_Balancer": ("vips",),
+    "Load_Balancer": ("name", "vips"),
+    "Port_Group": ("name",),
+    "DNS": ("records",),
 }
+_MANAGEMENT_PORT = "k8s-"
 _SETS = ("addresses", "dynamic_addresses", "networks")
 
 
@@ -46,28 +52,28 @@ class Outline(NamedTuple):
     """The names of its own switch ports."""
     remote_ports: tuple[str, ...]
     """The names of its switch ports that belong to other zones."""
-    time_ms: int
-    """The time of its latest change; 0 if that is not known."""
+    nodes: frozenset[str]
+    """The nodes that it serves, as far as its rows tell: those of ovn-kubernetes's management ports, or else of its gateway routers."""
+    labels: tuple[str, ...]
+    """The other names that a question may use, such as those of switches, groups, load balancers and DNS records, in lower case."""
 
 
-def outline_of_rows(rows: Iterable[Change]) -> Outline:
-    tables: Tables = {name: {} for name in _COLUMNS}
-    for row in rows:
-        if row.table.__table__ in tables:
-            tables[row.table.__table__][row.uuid] = {column: getattr(row.new, column) for column in _COLUMNS[row.table.__table__]}
-    return _outline(tables, 0)
+def outline_of_store(store: Store) -> Outline:
+    tables: Tables = {}
+    for name, columns in _COLUMNS.items():
+        rows = store.rows(tables_of(nb)[name])
+        tables[name] = {uuid: {column: getattr(row, column) for column in columns} for uuid, row in rows.items()}
+    return _outline(tables)
 
 
 def outline_of_records(records: Iterable[Mapping[str, Any]]) -> Outline:
     """The outline of a file's transactions, whose members are still encoded. Raises `ValueError` if they are malformed."""
     tables: Tables = {name: {} for name in _COLUMNS}
-    time_ms = 0
     try:
         for record in records:
-            time_ms = msgspec.json.decode(record["_date"], type=int) if "_date" in record else time_ms
             for name in record.keys() & tables.keys():
                 _apply(tables[name], _COLUMNS[name], msgspec.json.decode(record[name]))
-        return _outline(tables, time_ms)
+        return _outline(tables)
     except (msgspec.DecodeError, AttributeError, LookupError, TypeError, RecursionError) as error:
         raise ValueError(f"a record is malformed ({error})") from None
 
@@ -92,19 +98,45 @@ def _texts(value: Any) -> Iterable[str]:
     return [value] if isinstance(value, str) else value or ()
 
 
-def _outline(tables: Tables, time_ms: int) -> Outline:
+def _outline(tables: Tables) -> Outline:
     root, settings = next(iter(tables["NB_Global"].items()), ("", {}))
     own = [row for row in tables["Logical_Switch_Port"].values() if row.get("type") != "remote"]
     remote = tuple(intern(row.get("name", "")) for row in tables["Logical_Switch_Port"].values() if row.get("type") == "remote")
     words = {word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)}
     vips = {vip for row in tables["Load_Balancer"].values() for vip in row.get("vips", ())}
     of_routers = {word for row in tables["Logical_Router_Port"].values() for word in _words(row)}
+    ports = frozenset(row.get("name", "") for row in own)
     return Outline(
-        str(settings.get("name") or settings.get("options", {}).get("name", "")), root,
-        frozenset((*tables["Logical_Switch"], *tables["Logical_Router"])), frozenset(words - {""}),
-        frozenset({*words, *map(_address_of, vips)} - of_routers),
-        frozenset(row.get("name", "") for row in own), remote, time_ms,
-    )  # fmt: skip
+        name=str(settings.get("name") or settings.get("options", {}).get("name", "")),
+        root=root,
+        datapaths=frozenset((*tables["Logical_Switch"], *tables["Logical_Router"])),
+        words=frozenset(words - {""}),
+        served=frozenset({*words, *map(_address_of, vips)} - of_routers),
+        ports=ports,
+        remote_ports=remote,
+        nodes=_nodes(ports, tables["Logical_Router"].values()),
+        labels=tuple({intern(label.lower()) for label in _labels(tables, own)}),
+    )
+
+
+def _nodes(ports: Iterable[str], routers: Iterable[Mapping[str, Any]]) -> frozenset[str]:
+    if managed := frozenset(port for port in ports if port.startswith(_MANAGEMENT_PORT)):
+        return managed
+    return frozenset(RouterOptions.chassis(row.get("options", {})) for row in routers) - {""}
+
+
+def _labels(tables: Tables, ports: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    for table in ("Logical_Switch", "Logical_Router", "Load_Balancer", "Port_Group"):
+        for row in tables[table].values():
+            yield row.get("name", "")
+            yield from row.get("external_ids", {}).values()
+    for row in tables["DNS"].values():
+        for name in row.get("records", ()):
+            yield name
+            yield name.partition(".")[0]
+    for port in ports:
+        for cloud in CLOUDS:
+            yield from cloud.groups(port.get("external_ids", {}))
 
 
 def _words(row: Mapping[str, Any]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from functools import cache, cached_property
 from typing import Any, TypeVar
 
 from pyovn.diagnostics.database.ports import named_datapath
+from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.logical.lexer import quote
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, column_type, replaced
@@ -46,8 +47,11 @@ _NAME = re.compile(r'"(?:[^"\\]|\\.)*"|\$[A-Za-z_][\w.]*')
 class ZoneRows:
     """The rows of both databases of a zone."""
 
-    def __init__(self, name: str, northbound: list[Change], southbound: list[Change], *, has_hosts: bool) -> None:
-        """Without `has_hosts`, the southbound rows were compiled in this process."""
+    def __init__(
+        self, name: str, northbound: list[Change], southbound: list[Change], *, has_hosts: bool, provenance: Provenance | None = None
+    ) -> None:
+        """Without `has_hosts`, the southbound rows were compiled in this process. A test copy has no `provenance`."""
+        self.provenance = provenance
         self.name, self.northbound, self.southbound, self.has_hosts = name, northbound, southbound, has_hosts
         self._tables: dict[type[Table], dict[str, Any]] = {}
         for row in (*northbound, *southbound):

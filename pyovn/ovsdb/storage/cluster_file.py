@@ -6,6 +6,7 @@ Raft: serving these files requires upstream's `ovsdb-server`.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
@@ -15,7 +16,7 @@ from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.cluster_log import ClusterLog
+from pyovn.ovsdb.storage.cluster_log import ClusterLog, Record
 from pyovn.ovsdb.storage.database_file import World, converted, database_of, write_new
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
 from pyovn.ovsdb.storage.record import snapshot
@@ -76,9 +77,14 @@ def read_header(data: bytes, name: str) -> dict[str, Any]:
 
 
 def standalone_file(world: World, data: bytes, name: str) -> bytes:
-    """The contents of a clustered database as a standalone file."""
+    """The contents of a clustered database as a standalone file. As in upstream's `ovsdb-tool`, uncommitted entries are included."""
+    return file_of_entries(world, ClusterLog(data, name).entries.values(), name)
+
+
+def file_of_entries(world: World, entries: Iterable[Record], name: str) -> bytes:
+    """A standalone file with the transactions of some log entries, the first of which is the snapshot."""
     parts: list[bytes] = []
-    for entry in ClusterLog(data, name).entries.values():
+    for entry in entries:
         schema, transaction = entry.get("data", (None, None))
         if schema is not None and transaction is None and parts:
             database = converted(database_in(world, b"".join(parts), name), schema_from_json(schema), world)

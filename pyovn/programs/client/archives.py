@@ -35,6 +35,7 @@ _ZIP = b"PK\x03\x04"
 _SCHEMA = re.compile(rb'"name" *: *"(OVN_(?:North|South)bound)"')
 _DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.(db|db\.tailed|\d+\.backup)|_[ns]bdb)(\.gz|\.zst)?$")
 """The names that collectors give to databases. They only serve to report a file that is no database."""
+_ARCHIVE_FILE = re.compile(r"\.(tar(\.\w+)?|t[gx]z|tbz2?|tzst|zip)$")
 _LISTING = re.compile(r"ovn-[ns]bctl_")
 _DAMAGE = (OSError, EOFError, ValueError, RuntimeError, OverflowError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
 COLLECT = "`ovsdb-client backup` on the database's server makes a whole copy"
@@ -90,6 +91,11 @@ def _is_tar(head: bytes) -> bool:
     return head[257:262] == b"ustar"
 
 
+def _is_named_like_database(name: str) -> bool:
+    """macOS keeps the attributes of a file in another one, whose name has the prefix `._`."""
+    return bool(_DATABASE_FILE.search(name)) and not os.path.basename(name).startswith("._")
+
+
 class _Rest:
     """A stream whose first bytes have already been read. It calls `count` with the size of each further read."""
 
@@ -106,7 +112,7 @@ class _Rest:
 
 
 class _Header(tarfile.TarInfo):
-    """A member of a tar file. Sparse files are refused, because their maps are read into memory without a limit."""
+    """A member of a tar file, whose extended headers have a limit. `MAX_GAP` limits the map of a sparse file."""
 
     def _proc_member(self, archive: tarfile.TarFile) -> Any:
         is_extension = self.type in (tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK, tarfile.XHDTYPE, tarfile.XGLTYPE, b"X")
@@ -114,10 +120,9 @@ class _Header(tarfile.TarInfo):
             raise ValueError("a header is too large")
         return super()._proc_member(archive)  # type: ignore[misc]
 
-    def _proc_sparse(self, *_: object) -> None:
-        raise ValueError("it has a sparse file")
-
-    _proc_gnusparse_10 = _proc_sparse
+    def _proc_gnusparse_10(self, member: tarfile.TarInfo, *_: object) -> None:
+        """Mark a file as sparse without reading the map in its data, because the file will be skipped."""
+        member.sparse = []  # type: ignore[assignment]
 
 
 class Search:
@@ -188,12 +193,18 @@ class Search:
             with open(os.open(path, flags), "rb") as file:
                 self._examine(path, file, 0)
         except OSError as error:
-            self.notes.append(f"{path}: {error.strerror}")
+            if self._may_have_database(path):
+                self.notes.append(f"{path}: {error.strerror}")
+
+    def _may_have_database(self, name: str) -> bool:
+        """Whether a file that cannot be read deserves a note. Only its name can tell."""
+        return name == self._path or _is_named_like_database(name) or bool(_ARCHIVE_FILE.search(name))
 
     def _examine(self, name: str, stream: Stream, depth: int) -> None:
         """Search a file. At depth 0 it is on the disk."""
         if depth > self._limits.depth:
             raise self._refuse(f"has archives that are nested more than {self._limits.depth} deep")
+        head = b""
         try:
             head = stream.read(HEAD)
             whole = _Rest(head, stream)
@@ -210,18 +221,19 @@ class Search:
             else:
                 self._other(name, head)
         except _DAMAGE as error:
-            self.notes.append(f"{name} is cut off or damaged ({error})")
+            if head.startswith((MAGIC, CLUSTER_MAGIC, _ZIP)) or _is_tar(head) or self._may_have_database(name):
+                self.notes.append(f"{name} is cut off or damaged ({error})")
 
     def _other(self, name: str, head: bytes) -> None:
         self._listings += bool(_LISTING.search(name))
-        if _DATABASE_FILE.search(name) and self._wanted in name:
+        if _is_named_like_database(name) and self._wanted in name:
             self.notes.append(f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}")
 
     def _zstd(self, name: str, stream: Stream, depth: int) -> None:
         if can_read_zstd():
             with open_zstd(stream) as decompressed:
                 self._examine(name, _Rest(b"", decompressed, self._count_bytes), depth + 1)
-        elif name == self._path or name.endswith((".tar.zst", ".tzst")) or _DATABASE_FILE.search(name):
+        elif self._may_have_database(name):
             self.notes.append(f"{name} is compressed with zstd: install the program zstd, or use Python 3.14")
 
     def _tar(self, name: str, stream: Stream, depth: int) -> None:
@@ -240,10 +252,14 @@ class Search:
                 archive.members.clear()  # type: ignore[attr-defined]
                 self._count_member()
                 self._links += member.issym()
-                self._require_room(member.size)
-                end = member.offset_data + member.size
+                # The size of a sparse file includes its holes, which the archive does not store.
+                end = archive.offset
+                self._require_room(end - member.offset_data)
+                path = f"{name}/{member.name.removeprefix('./')}"
+                if member.issparse() and self._may_have_database(path):
+                    self.notes.append(f"{path} is a sparse file, and must be unpacked first")
                 if member.isreg() and not member.issparse() and (file := archive.extractfile(member)):
-                    self._examine(f"{name}/{member.name.removeprefix('./')}", file, depth + 1)
+                    self._examine(path, file, depth + 1)
 
     def _zip(self, name: str, stream: Stream, whole: Stream, depth: int) -> None:
         """A zip file has its directory at the end, so one in another archive is copied first."""
@@ -259,7 +275,8 @@ class Search:
         self._count_member()
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             # The module decompresses the other methods without a limit.
-            self.notes.append(f"{name} has an unusual compression, and must be unpacked first")
+            if self._may_have_database(name):
+                self.notes.append(f"{name} has an unusual compression, and must be unpacked first")
         elif stat.S_ISLNK(member.external_attr >> 16):
             self._links += 1
         elif not member.is_dir():

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.zones.catalog import Source
+    from pyovn.diagnostics.network.provenance import Copy
+    from pyovn.diagnostics.zones.source import Source
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
     from pyovn.ovsdb.storage.log import Contents
@@ -40,11 +41,12 @@ class ThisHost(HostAccess):
     def read(self, name: str) -> str:
         return read_file(name)
 
-    def database(self, schema: ModuleType, name: str) -> Local:
-        from pyovn.programs.client.database_copy import CopyError, read_database
+    def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
+        from pyovn.programs.client.file_records import CopyError, FileRecords
+        from pyovn.programs.client.sources import open_file
 
         try:
-            return read_database(schema, name)
+            return open_file(schema, FileRecords(name))
         except CopyError as error:
             raise CommandError(str(error)) from None
 
@@ -63,18 +65,13 @@ class ThisHost(HostAccess):
         return is_bundle(name)
 
     def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
-        from pyovn.programs.client.archives import ArchiveError, Search
-        from pyovn.programs.client.database_copy import FileSource
+        from pyovn.programs.client.file_records import CopyError
+        from pyovn.programs.client.sources import sources_in
 
-        if not self.is_bundle(name):
-            return super().sources(schema, name, note)
         try:
-            search = Search(name, self.progress)
-        except ArchiveError as error:
+            return sources_in(schema, name, note, self.progress)
+        except CopyError as error:
             raise CommandError(str(error)) from None
-        for text in search.notes:
-            note(text)
-        return [FileSource(*file) for file in search.found]
 
     def progress(self, text: str) -> None:
         if sys.stderr.isatty():

@@ -27,7 +27,7 @@ class _Client:
     def close(self): ...
 
 
-def _run(program, database, commands):
+def run_ctl(program, database, commands):
     out, words = io.StringIO(), shlex.split(" -- ".join(commands))
     assert program.run(words, {}, out=out, err=out, connect=lambda target: _Client(database)) == 0, out.getvalue()
 
@@ -51,15 +51,15 @@ def node_files(me, nodes=(1, 2), northbound=(), southbound=(), *, time_ms=0):
     """The bytes of a node's two files, after some further commands. Its UUIDs end with its number."""
     uuids, others = (f"{number:08x}-0000-4000-8000-{me:012x}" for number in count(1)), [each for each in nodes if each != me]
     databases = [Database(schema_of(module), tables_of(module), uuids.__next__) for module in (nb, sb)]
-    _run(nbctl, databases[0], ["init"])
-    _run(nbctl, databases[0], [*_northbound(me, others), *northbound])
+    run_ctl(nbctl, databases[0], ["init"])
+    run_ctl(nbctl, databases[0], [*_northbound(me, others), *northbound])
     hosts = [f"chassis-add n{each} geneve 192.168.0.{each}" for each in nodes]
-    _run(sbctl, databases[1], [*hosts, *(f"set Chassis n{each} other_config:is-remote=true" for each in others)])
-    _run(sbctl, databases[1], [f"set Chassis n{me} other_config:is-interconn=true"])
+    run_ctl(sbctl, databases[1], [*hosts, *(f"set Chassis n{each} other_config:is-remote=true" for each in others)])
+    run_ctl(sbctl, databases[1], [f"set Chassis n{me} other_config:is-interconn=true"])
     compiler = Northd(*map(Local, databases))
     compiler.tick(0.0)
     machines = [row.logical_port for row in databases[1].tables["Port_Binding"].rows.values() if not row.type]
-    _run(sbctl, databases[1], [*(f"lsp-bind {port} n{me} -- set Port_Binding {port} up=true" for port in machines), *southbound])
+    run_ctl(sbctl, databases[1], [*(f"lsp-bind {port} n{me} -- set Port_Binding {port} up=true" for port in machines), *southbound])
     compiler.tick(1.0)
     return [snapshot(database, time_ms, "") for database in databases]
 

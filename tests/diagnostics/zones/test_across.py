@@ -11,7 +11,7 @@ import pytest
 from pyovn.cli.graph import all_zones
 from pyovn.cli.options import parse_options
 from pyovn.diagnostics.map.view import View
-from pyovn.programs.client.database_copy import FileSource
+from pyovn.programs.client.sources import FileSource
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run
 from tests.diagnostics.zones.nodes import node_files, run, write
@@ -45,8 +45,8 @@ def test_path_continues_in_the_zone_of_a_remote_port(three, capsys):
 
 
 def test_only_the_zones_on_the_path_are_loaded(three, capsys, monkeypatch):
-    loaded, rows = [], FileSource.rows
-    monkeypatch.setattr(FileSource, "rows", lambda source: loaded.append(source.name[-7:]) or rows(source))
+    loaded, load = [], FileSource.load
+    monkeypatch.setattr(FileSource, "load", lambda source: loaded.append(source.name[-7:]) or load(source))
     status, text = run(capsys, f"why --nb={three} --no-preview shop_pod1 10.96.0.1 tcp/80")
     assert (status, loaded) == (1, ["x1_nbdb", "x1_sbdb", "x2_nbdb", "x2_sbdb"])
     assert "ip4.src != $friends\n" in text
