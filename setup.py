@@ -32,7 +32,7 @@ WANTED = os.environ.get("PYOVN_COMPILED", "") not in ("", "0")
 COMPILED = {
     "pyovn.compiled": {
         "core": "timer_queue",
-        "ovsdb/data": "atom condition difference members mutation value",
+        "ovsdb/data": "atom condition difference members mutation shared_values value",
         "ovsdb/engine": "database history index integrity tabledata transaction",
         "ovsdb/protocol": "jsonrpc wire",
         "ovsdb/storage": "log record",

@@ -1,7 +1,7 @@
 """Builds the operations that update existing rows.
 
-A column that other clients also write is changed by key or under a condition, so that their changes are not undone. For a large set with
-few changes, only the difference is sent.
+A column that other clients also write is changed by key or under a condition, so that their changes are not undone. For a large set or
+map with few changes, only the difference is sent.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ SHARED_COLUMNS = STATUS_COLUMNS | {
 """The columns that both ovn-northd and other clients write, by table. The BFD entry applies to the northbound and the southbound table."""
 
 LARGE = 32
-"""A set with fewer elements than this is rewritten in full instead of mutated."""
+"""A set or map with fewer elements than this is rewritten in full instead of mutated."""
 FEW = 4
-"""A set is also sent whole if more than 1/FEW of its elements change."""
+"""It is also sent whole if more than 1/FEW of its elements change."""
 
 
 def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> Iterator[Operation]:
@@ -44,7 +44,10 @@ def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted
     shared = SHARED_COLUMNS.get(table.__table__, ())
     whole: dict[str, Any] = {}
     for name, value in wanted.items():
-        parts = _keys(name, before[name], value) if name in shared and type(value) is dict else _parts(name, before[name], value)
+        if name in shared and type(value) is dict:
+            parts = _keys(name, before[name], value)
+        else:
+            parts = _few_changes(name, before[name], value)
         if parts:
             yield Mutate(table, by_uuid(uuid), parts)
         elif name in shared:
@@ -61,12 +64,21 @@ def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mut
     return [Mutation(name, mutator, dict(sorted(pairs))) for mutator, pairs in named if pairs]
 
 
-def _parts(name: str, before: Any, wanted: Any) -> list[Mutation]:
-    """The mutations that turn the set `before` into `wanted`; empty if the set should be rewritten in full."""
-    if type(before) is not tuple or type(wanted) is not tuple or len(wanted) < LARGE:
-        return []
-    gone, come = set(before).difference(wanted), set(wanted).difference(before)
-    if FEW * (len(gone) + len(come)) > len(wanted):
-        return []
-    named = (("delete", gone), ("insert", come))
+def _members(name: str, before: tuple[Any, ...], wanted: tuple[Any, ...]) -> list[Mutation]:
+    """The mutations that turn the set `before` into `wanted`."""
+    removed = set(before).difference(wanted)
+    added = set(wanted).difference(before)
+    named = (("delete", removed), ("insert", added))
     return [Mutation(name, mutator, tuple(sorted(atoms))) for mutator, atoms in named if atoms]
+
+
+def _few_changes(name: str, before: Any, wanted: Any) -> list[Mutation]:
+    """The mutations that turn a large set or map into `wanted`; empty if the value should be rewritten in full."""
+    kind = type(wanted)
+    if kind not in (tuple, dict) or type(before) is not kind or len(wanted) < LARGE:
+        return []
+    mutations = _keys(name, before, wanted) if kind is dict else _members(name, before, wanted)
+    changed = sum(len(mutation.value) for mutation in mutations)
+    if FEW * changed > len(wanted):
+        return []
+    return mutations

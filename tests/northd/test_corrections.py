@@ -48,6 +48,17 @@ def test_large_set_with_few_changes_is_mutated_and_any_other_set_is_rewritten(
     )
 
 
+def test_large_map_with_few_changes_is_mutated_and_any_other_map_is_rewritten() -> None:
+    def operations(before: dict[str, str], wanted: dict[str, str]) -> list[Operation]:
+        return list(corrections(sb.DNS, ROW, {"records": before}, {"records": wanted}))
+
+    records = {f"vm{number}": address for number, address in enumerate(MANY)}
+    mutations = [Mutation("records", "delete", {"vm0": MANY[0]}), Mutation("records", "insert", {"new": "2.0.0.2", "vm0": "2.0.0.1"})]
+    assert operations(records, records | {"vm0": "2.0.0.1", "new": "2.0.0.2"}) == [Mutate(sb.DNS, by_uuid(ROW), mutations)]
+    assert operations({}, records) == [Update(sb.DNS, by_uuid(ROW), {"records": records})]
+    assert operations({"a": "1"}, {"a": "2"}) == [Update(sb.DNS, by_uuid(ROW), {"records": {"a": "2"}})]
+
+
 def test_one_row_gets_a_mutation_for_a_large_set_and_an_update_for_a_scalar() -> None:
     found = said({"name": "a", "addresses": MANY}, {"name": "b", "addresses": (*MANY, "2.0.0.1")})
     assert [type(operation) for operation in found] == [Mutate, Update]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 import pytest
@@ -9,9 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.ovsdb.data.schema import BaseType, Type, describe
-from pyovn.ovsdb.data.value import atoms_of, from_json, settler, to_json
+from pyovn.ovsdb.data.value import atoms_of, from_json, settler, sharing, to_json
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
+from tests.growth.sizes import deep_size
 
 ONE = Type(BaseType("integer"))
 MAYBE = Type(BaseType("integer"), min=0)
@@ -159,3 +161,37 @@ def test_random_column_values_round_trip_through_json(typed: tuple[Type, Any]) -
     type_, value = typed
     assert from_json(type_, to_json(type_, value)) == value
     assert settler(type_)(value, None) == value
+
+
+STRINGS = Type(BaseType("string"), BaseType("string"), 0, None)
+TEXT = Type(BaseType("string"))
+
+
+def test_equal_small_maps_and_their_keys_are_shared() -> None:
+    read = sharing(STRINGS)
+    first, second, other = (read(["map", [["".join(["k", "ey"]), value]]], None) for value in ("a", "a", "b"))
+    assert first is second
+    assert next(iter(first)) is next(iter(other))
+
+
+@pytest.mark.parametrize(("type_", "value"), [(STRINGS, "x"), (MAP, 1)])
+def test_map_keys_are_not_interned_because_python_3_12_would_never_free_them(type_: Type, value: Any) -> None:
+    name = ["a-name-", "that-comes-and-goes"]
+    (key,) = from_json(type_, ["map", [["".join(name), value]]])
+    assert sys.intern("".join(name)) is not key
+
+
+@pytest.mark.parametrize(
+    ("type_", "version"),
+    [
+        (STRINGS, lambda number: ["map", [[f"name{key}", str(number)] for key in range(500)]]),
+        (STRINGS, lambda number: ["map", [["key", str(number) * 20_000]]]),
+        (TEXT, lambda number: str(number) * 20_000),
+    ],
+    ids=["many pairs", "a long value", "a long string"],
+)
+def test_old_versions_of_large_values_do_not_fill_the_cache_of_shared_values(type_: Type, version: Any) -> None:
+    read = sharing(type_)
+    for number in range(100):
+        read(version(number), None)
+    assert deep_size([read]) < 400_000

@@ -8,7 +8,6 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping
-from sys import intern
 from typing import Any
 
 from pyovn.core.caches import clearable_cache
@@ -117,7 +116,7 @@ class Entry:
 
     def new_hint(self) -> str:
         """The `stage-hint` for a new row. It does not depend on the order of the calls to `add`."""
-        return intern((self.hint if self.hints is None else min(self._wanted()))[:8])
+        return _stage_hint(self.hint if self.hints is None else min(self._wanted()))
 
     def _wanted(self) -> Iterable[str]:
         if self.hints is None:
@@ -449,6 +448,12 @@ class DatapathSets:
 def _uuid_of(identity: Identity) -> str:
     stage, priority, match, actions, meter, port, desc, tracked = identity
     return uuid_of_text(f"Logical_Flow {stage.stage_name} {priority} {match} {actions} {meter} {port} {desc} {tracked}")
+
+
+@clearable_cache(4096)
+def _stage_hint(uuid: str) -> str:
+    """Cached, so that the flows of one northbound row share the string."""
+    return uuid[:8]
 
 
 @clearable_cache(65536)

@@ -3,11 +3,11 @@ against the column's type; sets are sorted, maps are sorted by key, duplicates a
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
 from pyovn.ovsdb.data.atom import Resolve, atom_reader, atom_to_json, check_atom, syntax_error, violation
+from pyovn.ovsdb.data.shared_values import SharedValues
 from pyovn.ovsdb.data.text import format_text, parse_text
 from pyovn.ovsdb.data.types import BaseType, Type, atoms_of, describe
 from pyovn.ovsdb.errors import OvsdbError
@@ -27,6 +27,10 @@ REMEMBERED = 1024
 """How many decoded values of a column are cached."""
 REMEMBERED_MEMBERS = 8192
 """The same for the members of sets of weak references, in which many rows may list all chassis."""
+SMALL_MAP = 64
+"""Only maps of up to this many pairs are shared, and only their keys. A larger map holds names, such as DNS records or VIPs, that no
+other row repeats.
+"""
 
 AS_IS = ("string", "integer", "boolean")
 """The atomic types whose decoded JSON is already the Python value, so that they need no conversion. (JSON integers beyond 64 bits are
@@ -75,16 +79,18 @@ def _set_reader(type_: Type, read_key: Reader) -> Reader:
 def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
     if type_.key == type_.value == BaseType("string") and type_.min == 0 and type_.max is None:
         return _read_strings
-    # Intern string keys, because most rows of a table have the same few keys.
-    keep: Callable[[Any], Any] = sys.intern if type_.key.kind == "string" else lambda key: key
+    has_text_keys = type_.key.kind == "string"
 
     def read(given: Any, resolve: Resolve) -> Any:
         result: dict[Any, Any] = {}
         members = _members(type_, "map", given)
+        shares_keys = has_text_keys and len(members) <= SMALL_MAP
         for member in members:
             if type(member) is not list or len(member) != 2:
                 raise syntax_error(member, "expected 2-element array")
-            result[keep(read_key(member[0], resolve))] = read_value(member[1], resolve)
+            value = read_value(member[1], resolve)
+            key = read_key(member[0], resolve)
+            result[_shared_key(key) if shares_keys else key] = value
         if len(result) != len(members):
             raise OvsdbError("ovsdb error", "map contains duplicate key")
         return dict(sorted(result.items())) if len(result) > 1 else result
@@ -95,32 +101,34 @@ def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
 def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
     """A fast reader for the most common map type: strings to strings, without limits."""
     members = _members(_ANY_STRINGS, "map", given)
+    shares_keys = len(members) <= SMALL_MAP
     taken: dict[str, str] = {}
-    for member in members:
-        if type(member) is not list or len(member) != 2 or type(member[0]) is not str or type(member[1]) is not str:
-            return _read_strings_slowly(members)
-        taken[_intern(member[0])] = member[1]
-    if len(taken) != len(members):
-        return _read_strings_slowly(members)
-    return taken if len(taken) < 2 or list(taken) == sorted(taken) else dict(sorted(taken.items()))
-
-
-def _read_strings_slowly(members: list[Any]) -> dict[str, str]:
-    """The fallback of `_read_strings`, which finds and reports the error in an invalid map."""
-    pairs: dict[str, str] = {}
     for member in members:
         if type(member) is not list or len(member) != 2:
             raise syntax_error(member, "expected 2-element array")
-        key, value = member
-        if not (type(key) is str is type(value)):
-            raise syntax_error(value if type(key) is str else key, "expected string")
-        pairs[_intern(key)] = value
-    if len(pairs) != len(members):
+        key = member[0]
+        value = member[1]
+        if type(key) is not str:
+            raise syntax_error(key, "expected string")
+        if type(value) is not str:
+            raise syntax_error(value, "expected string")
+        taken[_shared_key(key) if shares_keys else key] = value
+    if len(taken) != len(members):
         raise OvsdbError("ovsdb error", "map contains duplicate key")
-    return dict(sorted(pairs.items()))
+    return taken if len(taken) < 2 or list(taken) == sorted(taken) else dict(sorted(taken.items()))
 
 
-_intern = sys.intern
+def _shared_key(key: str) -> Any:
+    """The one object for equal map keys, because most rows of a table have the same few keys. `sys.intern` would not do: clouds put
+    names into keys, and Python 3.12 never frees an interned string.
+    """
+    found = _KEYS.known.get(key)
+    if found is None:
+        return _KEYS.remember(key, key, len(key))
+    return found
+
+
+_KEYS: Final = SharedValues(REMEMBERED)
 _ANY_STRINGS = Type(BaseType("string"), BaseType("string"), 0, None)
 
 
@@ -144,7 +152,7 @@ def _how_many(type_: Type) -> str:
 
 def sharing(type_: Type) -> Reader:
     """Like `reader`, but the returned function usually yields the same object for equal JSON. That saves memory, because most rows of a
-    table repeat the values of other rows. The cache is bounded and cleared when full.
+    table repeat the values of other rows. The cache is bounded in entries and in size.
     """
     read = reader(type_)
     if type_ == _ANY_STRINGS:
@@ -159,47 +167,52 @@ def sharing(type_: Type) -> Reader:
 
 
 def _sharing_texts(read: Reader) -> Reader:
-    known: dict[str, Any] = {}
+    shared = SharedValues(REMEMBERED)
 
     def read_text(given: Any, resolve: Resolve) -> Any:
         if type(given) is not str:
             return read(given, resolve)
-        found = known.get(given)
-        return _remember(known, given, read(given, resolve)) if found is None else found
+        found = shared.known.get(given)
+        if found is None:
+            return shared.remember(given, read(given, resolve), len(given))
+        return found
 
     return read_text
 
 
 def _sharing_uuids(read: Reader, most: int) -> Reader:
-    known: dict[str, Any] = {}
+    shared = SharedValues(most)
 
     def read_uuid(given: Any, resolve: Resolve) -> Any:
         # Cache only plain uuids, because a `named-uuid` resolves to a different uuid in each transaction.
         if type(given) is not list or len(given) != 2 or given[0] != "uuid" or type(given[1]) is not str:
             return read(given, resolve)
-        found = known.get(given[1])
-        return _remember(known, given[1], read(given, resolve), most) if found is None else found
+        text = given[1]
+        found = shared.known.get(text)
+        if found is None:
+            return shared.remember(text, read(given, resolve), len(text))
+        return found
 
     return read_uuid
 
 
 def _sharing_maps(read: Reader) -> Reader:
-    known: dict[tuple[Any, ...], Any] = {}
+    shared = SharedValues(REMEMBERED)
 
     def read_map(given: Any, resolve: Resolve) -> Any:
-        taken = read(given, resolve)
-        key = tuple(taken.items())
-        found = known.get(key)
-        return _remember(known, key, taken) if found is None else found
+        taken: dict[str, str] = read(given, resolve)
+        if len(taken) > SMALL_MAP:
+            return taken
+        pairs = tuple(taken.items())
+        found = shared.known.get(pairs)
+        if found is not None:
+            return found
+        size = 0
+        for key, value in pairs:
+            size += len(key) + len(value)
+        return shared.remember(pairs, taken, size)
 
     return read_map
-
-
-def _remember(known: dict[Any, Any], key: Any, value: Any, most: int = REMEMBERED) -> Any:
-    if len(known) >= most:
-        known.clear()
-    known[key] = value
-    return value
 
 
 def from_json(type_: Type, given: Any, resolve: Resolve = None) -> Any:

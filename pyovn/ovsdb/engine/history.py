@@ -1,6 +1,7 @@
 """The most recent commits, so that a slow or reconnecting client gets only the changes that it missed (`monitor_cond_since`).
 
-The history is bounded. A client that reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
+The history is bounded in commits, in changed rows, and in bytes, because it keeps the old versions of rows alive. A client that
+reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
 
 If `History.kept` is false, the history serves only connected clients that lag behind. It then reports `NO_TRANSACTION` as every
 commit's id, and is cleared when no client lags.
@@ -8,9 +9,12 @@ commit's id, and is cleared when no client lags.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from sys import getsizeof
+from typing import Any
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.database import Committed
@@ -21,9 +25,14 @@ NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
 MAX_COMMITS = 4000
 """One round of `nb_cfg` takes a commit for each host."""
 MAX_CHANGES = 200_000
+MIN_BYTES = 12_000_000
+"""The history may always be this large. Beyond that, it may be as large as the database, whose download would then cost less."""
+ROW_BYTES = 400
+"""The estimated size of a row without large values."""
+LARGE_SET = 32
+LARGE_TEXT = 1024
+"""Sets and maps with this many elements, and strings of this length, count by their own size."""
 CHECKPOINT_SHARE = 0.25
-ELEMENTS_A_ROW = 32
-"""A commit keeps the old versions of large sets alive. This many of their elements count as one change."""
 
 NetChanges = dict[tuple[str, str], Change]
 """The net changes of several commits, keyed by table and uuid."""
@@ -39,8 +48,11 @@ class History:
     commits: list[Committed] = field(default_factory=list)
     changes: int = 0
     positions: dict[str, int] = field(default_factory=dict)
-    _weights: deque[int] = field(default_factory=deque)
-    """What each commit has added to `changes`."""
+    count_rows: Callable[[], int] | None = None
+    """Returns the number of rows in the database."""
+    _sizes: deque[int] = field(default_factory=deque)
+    """The estimated bytes of each commit. The newest commits may not have been measured yet."""
+    _bytes: int = 0
     _since_checkpoint: float = 0.0
     """The share of the limits that commits have used since `take_checkpoint` last returned True."""
 
@@ -53,10 +65,9 @@ class History:
         """Append a commit. With `trim=False`, the caller must call `trim` itself."""
         self.commits.append(committed)
         self.positions[committed.transaction_id] = self.end
-        weight = len(committed.changes) + (_replaced_elements(committed.changes) // ELEMENTS_A_ROW if self.kept else 0)
-        self._weights.append(weight)
-        self.changes += weight
-        self._since_checkpoint += max(1 / MAX_COMMITS, weight / MAX_CHANGES)
+        self.changes += len(committed.changes)
+        if self.kept:
+            self._measure()
         if trim:
             self.trim()
 
@@ -69,14 +80,34 @@ class History:
 
     def trim(self) -> list[Committed]:
         """Drop the oldest commits beyond the limits, and return them."""
+        self._measure()
+        max_bytes = self._max_bytes()
         dropped = []
-        while len(self.commits) > MAX_COMMITS or (self.changes > MAX_CHANGES and len(self.commits) > 1):
+        while len(self.commits) > 1:
+            if len(self.commits) <= MAX_COMMITS and self.changes <= MAX_CHANGES and self._bytes <= max_bytes:
+                break
             oldest = self.commits.pop(0)
             self.positions.pop(oldest.transaction_id, None)
-            self.changes -= self._weights.popleft() if self._weights else len(oldest.changes)
+            self.changes -= len(oldest.changes)
+            self._bytes -= self._sizes.popleft()
             self.start += 1
             dropped.append(oldest)
         return dropped
+
+    def _measure(self) -> None:
+        """Estimate the sizes of the new commits. A history that is not kept needs them only while a client lags."""
+        while len(self._sizes) < len(self.commits):
+            changes = self.commits[len(self._sizes)].changes
+            size = _bytes_kept_alive(changes)
+            self._sizes.append(size)
+            self._bytes += size
+            self._since_checkpoint += max(1 / MAX_COMMITS, len(changes) / MAX_CHANGES, size / self._max_bytes())
+
+    def _max_bytes(self) -> int:
+        # Counting the rows takes a step for each table, which a small history need not pay for.
+        if self.count_rows is None or self._bytes < MIN_BYTES * CHECKPOINT_SHARE:
+            return MIN_BYTES
+        return max(MIN_BYTES, ROW_BYTES * self.count_rows())
 
     def forget(self) -> None:
         """Drop all commits, unless they are kept for reconnecting clients. Call this only when no client lags."""
@@ -84,7 +115,8 @@ class History:
             self.start = self.end
             self.commits.clear()
             self.positions.clear()
-            self._weights.clear()
+            self._sizes.clear()
+            self._bytes = 0
             self.changes = 0
 
     def after(self, transaction_id: str) -> int | None:
@@ -101,16 +133,53 @@ class History:
         return self.commits[position - self.start :]
 
 
-def _replaced_elements(changes: Iterable[Change]) -> int:
-    """The total size of the large sets and maps that changes have replaced. Rows may share them."""
-    sizes: dict[int, int] = {}
-    for _, _, old, new in changes:
-        if old is None or new is None:
+def _bytes_kept_alive(changes: list[Change]) -> int:
+    """Estimate the memory that a commit holds: a row for each change, and the large values that it has replaced or deleted."""
+    sizes: dict[int, int] = {}  # By identity, because rows may share a value.
+    for change in changes:
+        if change.old is None:
             continue
-        for before, after in zip(columns_of(old), columns_of(new)):
-            if before is not after and isinstance(before, (tuple, dict)) and len(before) >= ELEMENTS_A_ROW:
-                sizes[id(before)] = len(before)
-    return sum(sizes.values())
+        successors = None if change.new is None else columns_of(change.new)
+        for position, before in enumerate(columns_of(change.old)):
+            after = None if successors is None else successors[position]
+            if before is not after and _is_large(before):
+                sizes[id(before)] = _own_bytes(before, after)
+    return ROW_BYTES * len(changes) + sum(sizes.values())
+
+
+def _is_large(value: Any) -> bool:
+    if isinstance(value, str):
+        return len(value) >= LARGE_TEXT
+    if isinstance(value, tuple):
+        return len(value) >= LARGE_SET
+    if isinstance(value, dict):
+        return len(value) >= LARGE_SET or any(_is_large(item) for item in value.values())
+    return False
+
+
+def _own_bytes(before: Any, after: Any) -> int:
+    """The size of a large value, without the elements that it shares with its successor.
+
+    A mutation keeps the objects of all other elements, whereas an update replaces all. So one element stands for all of a large value.
+    """
+    size = getsizeof(before)
+    if isinstance(before, tuple):
+        element = before[len(before) // 2]
+        if not _has_object(after or (), element):
+            size += len(before) * getsizeof(element)
+    elif isinstance(before, dict) and len(before) < LARGE_SET:
+        size += sum(getsizeof(item) for item in before.values())
+    elif isinstance(before, dict):
+        key = next(iter(before))
+        if after is None or after.get(key) is not before[key]:
+            size += len(before) * (getsizeof(key) + getsizeof(before[key]))
+    return size
+
+
+def _has_object(elements: tuple[Any, ...], element: Any) -> bool:
+    """Whether a sorted set holds this very object."""
+    position = bisect_left(elements, element)
+    return position < len(elements) and elements[position] is element
 
 
 def merged(commits: Iterable[Committed]) -> list[Change]:

@@ -1,0 +1,1 @@
+"""The test that daemons keep nothing of tenants and clients that have gone."""
