@@ -52,6 +52,7 @@ class Endpoints:
         self.open: dict[str, Endpoint] = {}
         self.service = Service(network, server)
         self.service.on_closed = self._session_closed
+        self.service.is_answering = server.is_answering
         server.admit = self._admit
         self._network = network
         self._server = server

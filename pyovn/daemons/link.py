@@ -7,6 +7,7 @@ client keeps reading, because both would otherwise wait for each other.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Protocol
 
 from pyovn.core.machine import Close, Closed, Machine, Open, Opened, Progress, Reading, Slow
@@ -153,6 +154,8 @@ class Service:
         self._has_input = False
         self.on_closed: Callable[[int], None] | None = None
         """Called with the number of a session that ended because of its peer or an error."""
+        self.is_answering: Callable[[int], bool] = lambda number: False
+        """Tells whether the machine still owes a session output for its requests. Such a session outlasts the end of its input."""
 
     def accept(self, stream: ByteStream) -> int:
         """Start a session on an accepted stream; returns its number."""
@@ -220,6 +223,7 @@ class Service:
 
     def opened(self, stream: ByteStream) -> None:
         stream.on_progress = lambda: self._deliver(stream, Progress())
+        stream.expects_output = partial(self.is_answering, self._numbers[stream])
         self._deliver(stream, Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:

@@ -85,6 +85,23 @@ def test_server_refuses_an_endless_json_rpc_message_with_bounded_memory(server: 
     assert server.memory() - before < LARGEST_REQUEST + 64 * MEGABYTE
 
 
+@pytest.mark.essential
+@pytest.mark.parametrize("method", ["monitor", "transact"])
+def test_client_that_closes_its_half_of_the_connection_gets_the_whole_reply(server: Flooded, method: str) -> None:
+    assert server.client.call("transact", ["OVN_Northbound", *[INSERT] * ROWS])
+    select = {"op": "select", "table": "Logical_Switch", "where": []}
+    parameters = [0, {"Logical_Switch": {}}] if method == "monitor" else [select]
+    with server.stranger() as stranger:
+        stranger.sendall(json.dumps({"id": 0, "method": method, "params": ["OVN_Northbound", *parameters]}).encode())
+        stranger.shutdown(socket.SHUT_WR)
+        # Let the server see the end of the input while most of the reply is unsent.
+        for _ in range(3):
+            server.client.call("echo", [])
+        result = json.loads(stranger.makefile("rb").read())["result"]
+    rows = result["Logical_Switch"] if method == "monitor" else result[0]["rows"]
+    assert len(rows) == ROWS
+
+
 def test_server_buffers_only_one_reply_for_a_client_that_does_not_read(server: Flooded) -> None:
     assert server.client.call("transact", ["OVN_Northbound", *[INSERT] * ROWS])
     before = server.memory()

@@ -12,6 +12,7 @@ from pyovn.ovsdb.serving import download, request
 from pyovn.ovsdb.serving.download import BATCH_ROWS
 from pyovn.ovsdb.serving.encodings import SHARED_BYTES
 from pyovn.ovsdb.serving.server import DOWNLOAD_S, MAX_DOWNLOADS, SHARE_NS
+from tests.growth.sizes import deep_size
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -147,13 +148,45 @@ def test_rows_with_the_same_large_set_share_it_after_the_same_change():
     assert len({id(row.addresses) for row in rows}) == 1 and all("new" in row.addresses for row in rows)
 
 
-def test_history_does_not_keep_thousands_of_versions_of_a_large_set(monkeypatch):
-    monkeypatch.setattr("pyovn.ovsdb.engine.history.MAX_CHANGES", 100)
-    writer, _ = crowd(0, remembers=True)
-    writer.call("transact", NB, insert("large", *map(str, range(1000))))
-    for name in "abcdefgh":
-        writer.call("transact", NB, {"op": "mutate", "table": "Address_Set", "where": [], "mutations": [["addresses", "insert", name]]})
-    assert len(writer.server.databases[NB].history.commits) == 3
+NAMES = [f"vm-{number}.tenant.example.org" for number in range(2000)]
+LARGE_VALUES = {
+    "a set is mutated": lambda new: {"op": "mutate", "mutations": [["addresses", "insert", new]]},
+    "a set is rewritten": lambda new: {"op": "update", "row": {"addresses": ["set", [*NAMES, new]]}},
+    "a map is mutated": lambda new: {"op": "mutate", "mutations": [["external_ids", "insert", ["map", [[new, "x"]]]]]},
+    "a map is rewritten": lambda new: {"op": "update", "row": {"external_ids": ["map", [[name, new] for name in NAMES]]}},
+    "a string is rewritten": lambda new: {"op": "update", "row": {"name": new * 10_000}},
+    "a map's value is rewritten": lambda new: {"op": "update", "row": {"external_ids": ["map", [["key", new * 10_000]]]}},
+}
+
+
+@pytest.mark.parametrize("has_slow_client", [False, True], ids=["kept history", "slow client"])
+@pytest.mark.parametrize("change", LARGE_VALUES.values(), ids=LARGE_VALUES)
+def test_old_versions_of_a_large_value_take_bounded_memory(monkeypatch, change, has_slow_client):
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MIN_BYTES", 200_000)
+    writer, (reader,) = crowd(1, remembers=not has_slow_client)
+    if has_slow_client:
+        reader.call("monitor_cond", NB, "m", {"Address_Set": [{}]})
+        writer.server.receive(reader.port, Slow(True), 0.0)
+    large = {"addresses": ["set", NAMES], "external_ids": ["map", [[name, "x"] for name in NAMES]]}
+    only_row = {"table": "Address_Set", "where": []}
+    writer.call("transact", NB, {"op": "update", "row": large, **only_row})
+    for number in range(40):
+        assert writer.call("transact", NB, change(f"new{number}") | only_row) == [{"count": 1}]
+    commits = writer.server.databases[NB].history.commits
+    assert deep_size([change.old for commit in commits for change in commit.changes]) < 1_200_000
+    assert len(commits) < 15
+
+
+def test_history_of_a_large_database_may_be_larger(monkeypatch):
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MIN_BYTES", 4000)
+    kept = []
+    for rows in (1, 100):
+        writer, _ = crowd(0, rows, remembers=True)
+        for number in range(200):
+            update = {"op": "update", "table": "Address_Set", "where": [["name", "==", "common0"]], "row": {"addresses": str(number)}}
+            writer.call("transact", NB, update)
+        kept.append(len(writer.server.databases[NB].history.commits))
+    assert kept == [10, 100]
 
 
 def test_commit_for_many_clients_takes_several_iterations_in_which_probes_are_answered():
@@ -284,3 +317,12 @@ def test_long_requests_and_ended_sessions_of_a_crowd_are_handled_over_several_it
         machine.receive(each.port, Closed(""), 0.0)
     left = [len(audience.sessions) for _ in iterations(machine)]
     assert len(left) > 4 and left[-1] == 0
+
+
+@pytest.mark.parametrize(("left_out", "sent"), [("insert", ["delete"]), ("delete", ["insert"]), ("modify", ["delete", "insert"])])
+def test_change_of_conditions_sends_only_the_selected_events(left_out, sent):
+    _, (client, _) = crowd(2)
+    client.call("monitor_cond", NB, "m", {"Address_Set": [{"where": [["name", "==", "1"]], "select": {left_out: False}}]})
+    client.call("monitor_cond_change", "m", "m", {"Address_Set": [{"where": [["name", "==", "2"]]}]})
+    ((_, (_, tables)),) = client.updates()
+    assert sorted(event for update in tables["Address_Set"].values() for event in update) == sent

@@ -8,6 +8,7 @@ import pytest
 
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Reply, Request
 from pyovn.ovsdb.protocol.traffic import received, sent
+from tests.ovsdb.wires import Client, empty_database, new_server
 
 CASES: list[tuple[Message, str]] = [
     (Request("transact", ["db", {"op": "abort"}], 3), 'request, method="transact", params=["db",{"op":"abort"}], id=3'),
@@ -29,3 +30,18 @@ def test_messages_are_not_logged_by_default(caplog: pytest.LogCaptureFixture) ->
     with caplog.at_level(logging.INFO, "jsonrpc"):
         sent("unix:x", Notify("update", []))
     assert not caplog.messages
+
+
+def test_server_logs_requests_replies_and_updates(caplog: pytest.LogCaptureFixture) -> None:
+    client = Client(new_server(empty_database()), 1)
+    with caplog.at_level(logging.DEBUG, "jsonrpc"):
+        client.call("monitor_cond", "OVN_Northbound", "m", {"Address_Set": [{"columns": ["name"]}]}, ident=1)
+        client.call("transact", "OVN_Northbound", {"op": "insert", "table": "Address_Set", "row": {"name": "needle"}}, ident=2)
+    assert [message.split("=")[0] for message in caplog.messages] == [
+        "unix#1: received request, method",
+        "unix#1: send reply, result",
+        "unix#1: received request, method",
+        "unix#1: send notification, method",
+        "unix#1: send reply, result",
+    ]
+    assert ["needle" in message for message in caplog.messages] == [False, False, True, True, False]

@@ -62,6 +62,8 @@ class LabStream:
         self.backlog = self.read_size = 0
         self.certified_name = ""
         self.on_progress: Callable[[], None] | None = None
+        self.expects_output: Callable[[], bool] | None = None
+        """Unused, because the lab's clients never close only their half of a connection."""
         self._unsent: list[bytes] = []
         self._in_flight: deque[tuple[float, bytes | str]] = deque()
         """Segments with their arrival times. A string marks the end of the stream, and gives the reason."""
@@ -117,7 +119,7 @@ class LabStream:
     def _end(self, reason: str) -> None:
         if self in self.owner.streams:
             del self.owner.streams[self]
-            self.user = self.on_progress = None
+            self.user = self.on_progress = self.expects_output = None
             if self.peer is not None:
                 self._transmit(reason)
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterable
 
-from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Request, encode, encode_json
+from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Request, decode, encode, encode_json
 
 log = logging.getLogger("jsonrpc")
 
@@ -15,13 +16,22 @@ def sent(peer: str, message: Message) -> bytes:
     return encode(message)
 
 
+def is_logged() -> bool:
+    return log.isEnabledFor(logging.DEBUG)
+
+
+def sent_encoded(peer: str, parts: Iterable[bytes]) -> None:
+    """Log an outgoing message that is already encoded. Call this only if `is_logged`, because it decodes the message."""
+    _log(peer, "send", decode(b"".join(parts)))
+
+
 def received(peer: str, message: Message) -> None:
     _log(peer, "received", message)
 
 
 def _log(peer: str, verb: str, message: Message) -> None:
     # Messages may be large, so format them only if they are logged.
-    if log.isEnabledFor(logging.DEBUG):
+    if is_logged():
         log.debug("%s: %s %s", peer, verb, described(message))
 
 

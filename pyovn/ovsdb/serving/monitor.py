@@ -241,10 +241,15 @@ def rows_between(old: View, new: View) -> Download:
     sections = {}
     for name, table in new.tables.items():
         before, after = old.tables[name].clauses, table.clauses
-        if before is not after:
-            removed, added = table.section(new.form, "delete", before, after), table.section(new.form, "insert", after, before)
-            if removed.batches or added.batches:
-                sections[name] = [removed, added]
+        if before is after:
+            continue
+        parts = []
+        if "delete" in table.events:
+            parts.append(table.section(new.form, "delete", before, after))
+        if "insert" in table.events:
+            parts.append(table.section(new.form, "insert", after, before))
+        if any(part.batches for part in parts):
+            sections[name] = parts
     return Download(sections)
 
 

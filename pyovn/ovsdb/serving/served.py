@@ -13,6 +13,7 @@ from pyovn.core.timer_queue import TimerQueue
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
+from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Reply, encode
 from pyovn.ovsdb.serving.audience import Audience
 from pyovn.ovsdb.serving.download import BATCH_ROWS, Download
@@ -65,11 +66,16 @@ class ServerState:
 
     def send(self, session: Session, message: Message | bytes) -> None:
         """Queue a message for the session, encoding it if necessary."""
-        session.out.append(message if isinstance(message, bytes) else encode(message))
+        data = message if isinstance(message, bytes) else encode(message)
+        if traffic.is_logged():
+            traffic.sent_encoded(session.peer, [data])
+        session.out.append(data)
         self._busy[session] = None
 
     def send_rows(self, session: Session, start: bytes, download: Download, end: bytes) -> None:
         """Queue a message that has rows between `start` and `end`. If they are many, they are encoded while the client reads."""
+        if traffic.is_logged():
+            traffic.sent_encoded(session.peer, [start, *download.parts(Encodings()), end])
         parts = chain((start,), download.parts(self._encodings), (end,))
         self._busy[session] = None
         if download.rows <= BATCH_ROWS or session.download is not None:

@@ -17,6 +17,7 @@ import logging
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from pyovn.core.budget import Budget
@@ -26,6 +27,7 @@ from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
+from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode, encode
 from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
@@ -227,6 +229,16 @@ class Server(ServerState):
                 return self._now
         return min(due, self._admission_time()) if self._joining and any(map(_is_ready, self._joining)) else due
 
+    def is_answering(self, port: int) -> bool:
+        """Whether a session is still owed output for its requests, so that it should outlast the end of its input.
+
+        A client that waits for admission does not count. In a crowd it has probably given up, and must not take another's turn.
+        """
+        session = self.sessions.get(port)
+        if session is None or session in self._joining:
+            return False
+        return bool(session.frames or session.out) or session.download is not None or session in self._unframed
+
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
         """Retry transactions that a commit may have unblocked, then return the output."""
         self._settle()
@@ -313,7 +325,7 @@ class Server(ServerState):
     # Internals
 
     def _serve(self, database: Database, *, read_only: bool, forward: Forward | None = None) -> None:
-        history = History(kept=self._remembers or forward is not None)
+        history = History(kept=self._remembers or forward is not None, count_rows=partial(_count_rows, database))
         served = Served(database.schema.name, database, history, read_only, forward)
         self.databases[served.name] = served
         for session in self.sessions.values():
@@ -499,6 +511,7 @@ class Server(ServerState):
         self.had_bulk = True
 
     def _handle(self, session: Session, message: Message) -> None:
+        traffic.received(session.peer, message)
         if isinstance(message, Request):
             reply = answer(self, session, message)
             if reply is not None:
@@ -538,7 +551,7 @@ class Server(ServerState):
         lost = [session.watches.pop(key) for key, watch in list(session.watches.items()) if watch.database == name]
         if session.change_aware:
             for watch in lost:
-                session.out.append(b'{"id":null,"method":"monitor_canceled","params":[%b]}' % watch.ident)
+                self.send(session, b'{"id":null,"method":"monitor_canceled","params":[%b]}' % watch.ident)
             for parked in [each for each in session.parked if each.database == name]:
                 session.parked.remove(parked)
                 self.send(session, Reply(parked.ident, None, "canceled"))
@@ -570,6 +583,10 @@ class Server(ServerState):
         self._unframed.pop(session, None)
         for name, new_owner in self.locks.forget(session):
             self.notify_owner(name, new_owner)
+
+
+def _count_rows(database: Database) -> int:
+    return sum(len(data.rows) for data in database.tables.values())
 
 
 def _is_ready(session: Session) -> bool:

@@ -11,6 +11,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import History, NetChanges, add_to
+from pyovn.ovsdb.protocol import traffic
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
 from pyovn.ovsdb.serving.monitor import CommitCache, View, unique_changes
 from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
@@ -155,7 +156,10 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
 
 def _queue(session: Session, watch: Watch, transaction_id: str, parts: list[bytes]) -> None:
     UPDATES.count += 1
-    session.out.append(notification_start(watch, transaction_id))
+    start = notification_start(watch, transaction_id)
+    if traffic.is_logged():
+        traffic.sent_encoded(session.peer, [start, *parts, NOTIFICATION_END])
+    session.out.append(start)
     session.out.extend(parts)
     session.out.append(NOTIFICATION_END)
 

@@ -76,6 +76,9 @@ class Stream:
         """Called after the TLS handshake. A non-empty result is the reason for ending the connection."""
         self.on_progress: Callable[[], None] | None = None
         """Called when the socket becomes writable again, which shows that the peer has read some of the output."""
+        self.expects_output: Callable[[], bool] | None = None
+        """See `ByteStream`."""
+        self._has_input_ended = False
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._refusal: Callable[[int | None], str] | None = None
@@ -161,7 +164,7 @@ class Stream:
         """Stop or resume reading; while stopped, data stays with the peer."""
         if wanted != self._reading:
             self._reading = wanted
-            if self.open and self._sock is not None:
+            if self.open and self._sock is not None and not self._has_input_ended:
                 self._loop.watch_read(self._sock.fileno(), self._read if wanted else None)
 
     def close(self) -> None:
@@ -299,10 +302,33 @@ class Stream:
             self._fail(error)
             return
         if not size:
-            self.fail("")
+            self._end_input()
         else:
             self.deliver(bytes(self._loop.buffer[: self._read_records(size) if size == TLS_RECORD else size]))
             self._read_decrypted()
+
+    def _end_input(self) -> None:
+        """The peer has stopped sending. If it is still owed output, the stream becomes a task of the loop that waits for the last of it."""
+        assert self._sock is not None
+        if not self._owes_output():
+            self.fail("")
+            return
+        self._has_input_ended = True
+        self._loop.watch_read(self._sock.fileno(), None)
+        self._loop.add(self)
+
+    def _owes_output(self) -> bool:
+        return self.expects_output is not None and (self.backlog > 0 or self.expects_output())
+
+    def turn(self, now: float) -> bool:
+        """End a stream whose input has ended, once its output is sent."""
+        if not self._owes_output():
+            self._loop.remove(self)
+            self._loop.post(partial(self.fail, ""))
+        return False
+
+    def due(self) -> float:
+        return NEVER
 
     def _read_records(self, size: int) -> int:
         """TLS returns one record at a time. Add the following ones to the `size` bytes in the buffer, and return the new size. An error or
@@ -347,7 +373,9 @@ class Stream:
             # peer's alert.
             with contextlib.suppress(OSError, ValueError):
                 self._sock.unwrap()
-        self.open, self.on_progress = False, None
+        self.open = False
+        self.on_progress = None
+        self.expects_output = None
         self._queue.clear()
         self.backlog = 0
         if self._sock is not None:
