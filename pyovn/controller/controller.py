@@ -53,7 +53,7 @@ from pyovn.controller.problems import PROBLEMS, log_new_problems, problem_operat
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
 from pyovn.controller.sequence_numbers import bridge_report, southbound_report, without_sequence_numbers
-from pyovn.core.caches import Turnover
+from pyovn.core.caches import TURNOVER
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.openflow.connection import Channel
@@ -114,7 +114,7 @@ class Controller:
         """Whether the initial southbound rows have arrived, and the host has had its name and tunnel endpoint. Only then may unknown flows
         and ports be removed from the bridge.
         """
-        self._claims = Claims(self.db)
+        self._claims = Claims(self.db, self.switch)
         self._outages = Outages(self.db)
         self.ownership = Ownership(self.db)
         self._leaving = False
@@ -132,7 +132,6 @@ class Controller:
         """The remaining steps for a large batch of changes."""
         self._caught_up_with = (0, False)
         self._collisions = Collisions(self.db)
-        self._turnover = Turnover()
         self._now = 0.0
         self._rest: tuple[object, ...] | None = None
         """While the controller rests, the result of `_inputs`."""
@@ -463,7 +462,7 @@ class Controller:
         """Compute one tick's share of the flows. Returns whether all are computed, so that the next update is ready."""
         rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
         self.switch.want(*rules)
-        self._turnover.note(len(rules.lost), lambda: len(self.switch.desired.rules))
+        TURNOVER.note(len(rules.lost), lambda: len(self.switch.desired.rules))
         self._is_computing = not is_all
         if not is_all:
             return False
@@ -523,15 +522,14 @@ class Controller:
 
     def _bind(self, now: float) -> list[Operation]:
         operations = []
-        self._claims.forget(now)
-        for binding in sorted(self.db.items(UNBOUND), key=lambda binding: binding.port):
-            if self._claims.allow(binding, now):
-                row = self.db.get(sb.PortBinding, binding.port)
-                assert row is not None
-                self._log_binding(binding, row)
-                if binding.chassis is None:
-                    self.ownership.released(binding.port, now)
-                operations.append(binding_operation(binding, row))
+        unbound = sorted(self.db.items(UNBOUND), key=lambda binding: binding.port)
+        for binding in self._claims.allowed(unbound, now):
+            row = self.db.get(sb.PortBinding, binding.port)
+            assert row is not None
+            self._log_binding(binding, row)
+            if binding.chassis is None:
+                self.ownership.released(binding.port, now)
+            operations.append(binding_operation(binding, row))
         return [*operations, *companion_operations(self.db)]
 
     def _log_binding(self, binding: Binding, row: sb.PortBinding) -> None:

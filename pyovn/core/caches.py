@@ -1,4 +1,8 @@
-"""Caches for pure functions of addresses and names. A daemon clears the caches after many addresses or names have been removed."""
+"""Caches for pure functions of addresses and names.
+
+Each cache holds a bounded number of entries. A daemon also clears all of them when the network has changed so much that most entries
+are of no more use, or when they have taken in many long texts. So their size follows the network's.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,11 @@ if TYPE_CHECKING:
     F = TypeVar("F", bound=Callable[..., Any])
 
 MIN_REMOVED = 5000
+LONG_TEXT = 512
+MAX_LONG_TEXT = 500_000
+"""The caches are cleared once their new texts of `LONG_TEXT` or more characters have this total length. A parsed text takes about
+fifty times its own size.
+"""
 
 _clearers: list[Callable[[], None]] = []
 
@@ -20,9 +29,16 @@ def clearable_cache(size: int) -> Callable[[F], F]:
     """Like `lru_cache`, but `clear_caches` also empties the cache."""
 
     def decorate(function: F) -> F:
-        from functools import lru_cache
+        from functools import lru_cache, wraps
 
-        cached: Any = lru_cache(size)(function)
+        @wraps(function)
+        def on_miss(*arguments: Any, **keywords: Any) -> Any:
+            for argument in arguments:
+                if type(argument) is str and len(argument) >= LONG_TEXT:
+                    TURNOVER.long_text += len(argument)
+            return function(*arguments, **keywords)
+
+        cached: Any = lru_cache(size)(on_miss)
         _clearers.append(cached.cache_clear)
         return cached  # type: ignore[no-any-return]
 
@@ -30,16 +46,14 @@ def clearable_cache(size: int) -> Callable[[F], F]:
 
 
 def text_cache(size: int) -> Callable[[F], F]:
-    """Like `lru_cache`, for a function of one text that command-line tools use too. They run without `site`, and importing `functools`
-    would add a quarter to their run time. So they get a dictionary, which lasts only as long as the command.
+    """Like `clearable_cache`, for a function of one text that command-line tools use too. They run without `site`, and importing
+    `functools` would add a quarter to their run time. So they get a dictionary, which lasts only as long as the command.
     """
 
     def decorate(function: F) -> F:
         if "site" not in sys.modules:
             return _Results(function).__getitem__  # type: ignore[return-value]
-        from functools import lru_cache
-
-        return lru_cache(size)(function)  # type: ignore[return-value]
+        return clearable_cache(size)(function)
 
     return decorate
 
@@ -62,18 +76,26 @@ def clearable_dict() -> dict[Any, Any]:
 
 def clear_caches() -> None:
     """Empty every cache that was declared with `clearable_cache` or `clearable_dict`."""
+    TURNOVER.removed = 0
+    TURNOVER.long_text = 0
     for clear in _clearers:
         clear()
 
 
 class Turnover:
-    """Clears the caches when the removed flows outnumber the current ones by `MIN_REMOVED`, so that their size follows the network's."""
+    """How much has changed since the caches were cleared. Like the caches, it belongs to the process, and outlives any connection."""
 
     def __init__(self) -> None:
-        self._removed = 0
+        self.removed = 0
+        self.long_text = 0
 
     def note(self, removed: int, current: Callable[[], int]) -> None:
-        self._removed += removed
-        if removed and self._removed > MIN_REMOVED and self._removed > current() + MIN_REMOVED:
-            self._removed = 0
+        """Count removed flows. Clear the caches if these outnumber the current flows by `MIN_REMOVED`, or hold too much long text."""
+        if not removed:
+            return
+        self.removed += removed
+        if self.long_text > MAX_LONG_TEXT or (self.removed > MIN_REMOVED and self.removed > current() + MIN_REMOVED):
             clear_caches()
+
+
+TURNOVER = Turnover()

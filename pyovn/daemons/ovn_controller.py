@@ -112,14 +112,17 @@ class Agent:
 
     def _follow_bridge(self) -> None:
         """Point the OpenFlow session at the integration bridge. The bridge's management socket is named after the bridge, and exists
-        once it has a datapath id.
+        once it has a datapath id. A restart of the host's database erases that id for a moment, so an existing session does not need it.
         """
         db = self.machine.db
         ref = integration_bridge(db)
         bridge = db.get(vswitch.Bridge, ref) if ref else None
-        before, self.bridge_remote = self.bridge_remote, ""
-        if bridge is not None and bridge.datapath_id and not is_on(db, HostIds.ovs_ctl_restores_flows):
-            self.bridge_remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+        before = self.bridge_remote
+        self.bridge_remote = ""
+        if bridge is not None and not is_on(db, HostIds.ovs_ctl_restores_flows):
+            remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+            if bridge.datapath_id or (remote == before and self.machine.switch.channel.connected):
+                self.bridge_remote = remote
         if self.bridge_remote not in ("", before):
             logging.getLogger("ofctrl").info('connecting to switch: "%s"', self.bridge_remote)
         self._switch.set_remotes((self.bridge_remote,) if self.bridge_remote else ())

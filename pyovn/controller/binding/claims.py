@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from pyovn.controller.binding.ports import Binding
 from pyovn.controller.facts import Contested, Fact
+from pyovn.controller.ofctrl.installed import Switch
 from pyovn.core.machine import NEVER
+from pyovn.logical.hosts import GATEWAY_TYPES
 from pyovn.query import Engine
 from pyovn.schemas import sb
 
@@ -15,24 +19,48 @@ MEMORY_S = 10.0
 
 
 class Claims:
-    """The time of this host's latest claim of each port."""
+    """Decides which claims may be written now."""
 
-    def __init__(self, db: Engine) -> None:
+    def __init__(self, db: Engine, switch: Switch) -> None:
         self._db = db
+        self._switch = switch
         self._at: dict[str, float] = {}
+        """The time of this host's latest claim of each port."""
+        self._waiting_since: dict[str, float] = {}
+        """The gateway ports that this host will take from another chassis once ovs-vswitchd has answered."""
 
-    def allow(self, binding: Binding, now: float) -> bool:
-        """Whether the port may be claimed now; records the claim."""
-        last = self._at.get(binding.port, -MEMORY_S)
-        if binding.taken and now < last + PAUSE_S:
+    def allowed(self, bindings: Iterable[Binding], now: float) -> list[Binding]:
+        """The bindings that may be written now. Their claims are recorded."""
+        self._forget(now)
+        waited_since = self._waiting_since
+        self._waiting_since = {}
+        allowed = []
+        for binding in bindings:
+            last = self._at.get(binding.port, -MEMORY_S)
+            if binding.taken and now < last + PAUSE_S:
+                continue
+            if binding.taken and self._awaits_switch(binding.port, waited_since.get(binding.port, now), now):
+                continue
+            if binding.taken and now < last + MEMORY_S:
+                self._report(binding.port)
+            if binding.chassis is not None:
+                self._at[binding.port] = now
+            allowed.append(binding)
+        return allowed
+
+    def _awaits_switch(self, port: str, since: float, now: float) -> bool:
+        """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
+
+        A switch that is stopped still shows its BFD sessions as up, so its host would keep taking the port back from its successor.
+        """
+        row = self._db.get(sb.PortBinding, port)
+        if row is None or row.type not in GATEWAY_TYPES or self._switch.responded_at >= since:
             return False
-        if binding.taken and now < last + MEMORY_S:
-            self._report(binding.port)
-        if binding.chassis is not None:
-            self._at[binding.port] = now
+        self._waiting_since[port] = since
+        self._switch.probe(now)
         return True
 
-    def forget(self, now: float) -> None:
+    def _forget(self, now: float) -> None:
         """Discard claims older than `MEMORY_S`, and stop reporting their ports as contested."""
         for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
             del self._at[port]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from enum import Enum, auto
 from typing import NamedTuple
 
 from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Fact, LastingOutage, Ready, SwitchAway, is_copied
@@ -140,25 +141,41 @@ def bfd_operations(db: Engine) -> list[Operation]:
     return [Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)]
 
 
+class PeerState(Enum):
+    """The state of this host's BFD sessions with another chassis."""
+
+    UP = auto()
+    DOWN = auto()
+    UNREPORTED = auto()
+    """ovs-vswitchd has yet to write `bfd_status`, which a restart of the host's database erases. The sessions may well be up."""
+
+
 @query
-def is_alive(db: Engine, chassis: str) -> bool:
-    """Whether a BFD session with the chassis is up on any tunnel. False while ovs-vswitchd is disconnected, because the
-    state is unknown.
-    """
-    if db.get(SwitchAway, SWITCH):
-        return False
+def peer_state(db: Engine, chassis: str) -> PeerState:
+    """Up if a BFD session with the chassis is up on any tunnel. Down while ovs-vswitchd is disconnected, because its report is outdated."""
     row = db.get(sb.Chassis, chassis)
-    for tunnel in TUNNELS_TO(db, row.name) if row else ():
-        for interface in db.find(vswitch.Interface, "ofport", tunnel.ofport):
-            state = db.get(vswitch.Interface, interface)
-            if state and state.type == tunnel.type and state.bfd_status.get("state") == "up":
-                return True
-    return False
+    if row is None or db.get(SwitchAway, SWITCH) is not None:
+        return PeerState.DOWN
+    state = PeerState.DOWN
+    for tunnel in TUNNELS_TO(db, row.name):
+        for ref in db.find(vswitch.Interface, "ofport", tunnel.ofport):
+            interface = db.get(vswitch.Interface, ref)
+            if interface is None or interface.type != tunnel.type:
+                continue
+            if interface.bfd_status.get("state") == "up":
+                return PeerState.UP
+            if interface.bfd and not interface.bfd_status:
+                state = PeerState.UNREPORTED
+    return state
+
+
+def is_alive(db: Engine, chassis: str) -> bool:
+    return peer_state(db, chassis) is PeerState.UP
 
 
 def _bfd_down(db: Engine, chassis: str) -> Iterator[str]:
     row = db.get(sb.Chassis, chassis)
-    if row and not is_alive(db, chassis) and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
+    if row and peer_state(db, chassis) is PeerState.DOWN and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
         yield row.name
 
 
@@ -215,7 +232,7 @@ def leads(db: Engine, group: str) -> bool:
     """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session that is up.
 
     If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active. Until
-    a new member has the group's `ref_chassis`, it only keeps the ports that it has.
+    a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only keeps the ports that it has.
     """
     row, ours = db.get(sb.HAChassisGroup, group), chassis_ref(db)
     members = members_of(db, group)
@@ -224,9 +241,16 @@ def leads(db: Engine, group: str) -> bool:
         return False
     if len(members) == 1:
         return True
+    if any(is_alive(db, member.chassis) for member in members[: ranks[0]]):
+        return False
     listed = ref_chassis(db, group)
-    if listed is None:
-        is_able = any(port.chassis == ours for port in _ports_of(db, group))
-    else:
-        is_able = any(is_alive(db, chassis) for chassis in (*(member.chassis for member in members), *listed) if chassis != ours)
-    return is_able and not any(is_alive(db, member.chassis) for member in members[: ranks[0]])
+    if listed is not None:
+        is_unreported = False
+        for chassis in (*(member.chassis for member in members), *listed):
+            state = PeerState.DOWN if chassis == ours else peer_state(db, chassis)
+            if state is PeerState.UP:
+                return True
+            is_unreported |= state is PeerState.UNREPORTED
+        if not is_unreported:
+            return False
+    return any(port.chassis == ours for port in _ports_of(db, group))

@@ -114,6 +114,10 @@ class Switch:
         """The number of messages sent."""
         self.events = 0
         """The number of messages received, and of requests to send the flows again."""
+        self.responded_at = -NEVER
+        """ovs-vswitchd has answered a `probe` that was sent at this time."""
+        self._probe: tuple[int, float] | None = None
+        """The transaction id and the time of the probe that awaits its answer."""
         self._group, self._meter = group, meter
         self._epoch = 0
         self._sent = 0
@@ -259,6 +263,11 @@ class Switch:
         if self.channel.connected and self.phase is not Phase.DOWN:
             self._send_message(message)
 
+    def probe(self, now: float) -> None:
+        """Ask ovs-vswitchd for a sign of life, unless that is already asked. A stopped process keeps its connection open."""
+        if self._probe is None and self.channel.connected and self.phase is not Phase.DOWN:
+            self._probe = (self._send_message(BarrierRequest()), now)
+
     def take_packets(self) -> list[PacketIn]:
         """The packet-ins received since the last call."""
         packets, self.packets = self.packets, []
@@ -318,6 +327,7 @@ class Switch:
     def _begin(self) -> None:
         self.phase, self._epoch = Phase.OPTIONS, self.channel.epoch
         self._sending, self._survey, self._has_flows = None, None, False
+        self._probe = None
         self._barriers, self._unconfirmed, self._refused = {}, {}, {}
         self._retry_at, self._retry_s = NEVER, RETRY_S
         packet_log.info("connected to the switch")
@@ -330,6 +340,9 @@ class Switch:
     def _receive(self, xid: int, message: Message, now: float) -> None:
         if isinstance(message, PacketIn):
             self.packets.append(message)
+        elif self._probe is not None and xid == self._probe[0]:
+            self.responded_at = self._probe[1]
+            self._probe = None
         elif self._survey is not None and xid in self._survey.asked:
             self._survey.receive(xid, message)
             if self.phase is not Phase.SURVEY and not self._survey.asked:
