@@ -20,6 +20,7 @@ from pyovn.northd import chassis_features, stopwatches
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
 from pyovn.northd.writebacks import reported_mistakes
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
@@ -53,11 +54,12 @@ class NorthdTask:
     def __init__(
         self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None, *, is_guarded: bool = False
     ) -> None:
-        """With `is_guarded`, the instance pauses instead of taking over a database with features that it lacks."""
+        """With `is_guarded`, the instance pauses instead of compiling a newer release's database with features that it lacks."""
         self._is_guarded = is_guarded
         self._examination: Examination | None = None
-        """The examination of the northbound database for the present take-over."""
+        """The examination of the northbound database while this instance is active."""
         self._machine = machine
+        machine.on_northbound = self._examine_changes
         self._replicas = replicas
         self._trim = trim
         self._was_active = False
@@ -89,16 +91,36 @@ class NorthdTask:
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def _examine(self) -> bool:
-        """Examine the northbound database at each take-over, and pause if it is refused. Returns whether an examination has begun."""
-        machine, before = self._machine, self._examination
-        if not self._is_guarded or not machine.is_active or machine.paused:
-            self._examination = None
+        """Keep the northbound database under examination while this instance is active, and pause if the database is refused. Returns
+        whether an examination has begun.
+        """
+        machine = self._machine
+        is_wanted = self._is_guarded and machine.is_active and not machine.paused
+        if not is_wanted or (self._examination is not None and self._examination.is_outdated):
+            self._end_examination()
+        if not is_wanted:
             return False
-        self._examination = before or Examination(machine.nb)
-        if self._examination.refusal:
+        has_begun = self._examination is None
+        if has_begun:
+            self._examination = Examination(machine.nb)
+        self._pause_if_refused()
+        return has_begun
+
+    def _examine_changes(self, changes: Sequence[Change]) -> None:
+        if self._examination is not None:
+            self._examination.follow(changes)
+            self._pause_if_refused()
+
+    def _pause_if_refused(self) -> None:
+        if self._examination is not None and self._examination.refusal:
             log.error("%s", self._examination.refusal)
-            machine.paused, self._examination = True, None
-        return before is None
+            self._machine.paused = True
+            self._end_examination()
+
+    def _end_examination(self) -> None:
+        if self._examination is not None:
+            self._examination.close()
+            self._examination = None
 
     def due(self) -> float:
         return min(self._machine.due(), self._problem_log.due())
@@ -186,7 +208,7 @@ def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[st
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:
     """Create the ovn-northd state machine on these stores, and add it to the loop with its commands. For `want_lock`, see `register`."""
-    machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
+    machine = Northd(nb_store, sb_store, process.world.now_ms)
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
     process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim, is_guarded=OVERRIDE not in process.options), *stopwatches.ALL)

@@ -40,7 +40,7 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     # A restarted database lacks the ephemeral columns. ovn-controller needs `datapath_id` and `bfd_status`, so do not back off.
     replica.reconnect.max_backoff_s = replica.reconnect.min_backoff_s
     switch = Switch(replica)
-    switch.ofproto.epoch_s = process.world.now_ms() / 1000 - process.loop.now()
+    switch.ofproto.read_epoch_s = lambda: process.world.now_ms() / 1000 - process.loop.now()
     process.loop.add(attach(switch))
     process.loop.add(Starting(process, switch))
     process.loop.add(answers := Answers(process, switch))

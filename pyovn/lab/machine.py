@@ -24,6 +24,10 @@ class Machine:
         self.namespaces = Namespaces(self.devices, self.shell.call)
         self.shell.programs |= {**net_tools(Names(self.devices, self.shell, self.tcp_ports)), "ip": self.namespaces.program}
 
+    def wall_ms(self) -> int:
+        """The machine's time of day in milliseconds. It is the simulated time, unless the machine's clock has been set."""
+        return int((self.world.now + self.shell.clock_offset_s) * 1000)
+
     def tcp_ports(self) -> list[int]:
         """The TCP ports on which database servers listen."""
         return []

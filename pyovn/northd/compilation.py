@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.core.caches import Turnover
+from pyovn.core.caches import TURNOVER
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Allotments
 from pyovn.northd.contents import COLLECTIONS, MEMBERS
@@ -35,7 +35,6 @@ class Compilation:
             self.flows.saw(Change(table, uuid, None, rows[uuid]) for uuid in sorted(rows))
         self.allotments = Allotments(db, self.reconciler, southbound.rows(sb.LogicalFlow).values())
         self.deadlines = Deadlines()
-        self._turnover = Turnover()
 
     def saw(self, changes: list[Change]) -> bool:
         """Apply southbound changes. Returns False if this object must be rebuilt, because another client has rewritten the database."""
@@ -55,7 +54,7 @@ class Compilation:
             for collection in COLLECTIONS:
                 difference = db.take(collection)
                 self.flows.want(difference)
-                self._turnover.note(len(difference.lost), lambda: len(self.southbound.rows(sb.LogicalFlow)))
+                TURNOVER.note(len(difference.lost), lambda: len(self.southbound.rows(sb.LogicalFlow)))
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:

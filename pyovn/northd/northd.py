@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from pyovn.core.caches import clear_caches
 from pyovn.core.machine import NEVER
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Fed
@@ -49,6 +50,9 @@ UNITS_A_TURN = 50
 long transaction.
 """
 
+MAX_SLEEP_S = 30.0
+"""While rows age, the wall clock is read at least this often, because nothing announces that it has been set."""
+
 MAX_BACKLOG = 10_000
 """A standby ovn-northd empties the query engine's queues after this many changed rows, so that they do not grow without limit."""
 
@@ -71,12 +75,19 @@ class Term:
 
 
 class Northd:
-    """Compiles `nb` into `sb`. `epoch_s` is the Unix time at which `now` is 0; it is needed for time stamps."""
+    """Compiles `nb` into `sb`.
 
-    def __init__(self, nb_store: Store, sb_store: Store, epoch_s: float = 0.0) -> None:
+    `wall_ms` returns the time of day, for time stamps and for the ages of learned addresses. It is read anew in every tick, because
+    the system's clock can be set. Without it, `now` counts as the time of day.
+    """
+
+    def __init__(self, nb_store: Store, sb_store: Store, wall_ms: Callable[[], int] | None = None) -> None:
         self.nb = nb_store
         self.sb = sb_store
-        self.epoch_s = epoch_s
+        self.wall_ms = wall_ms
+        self._now = 0.0
+        self._now_wall_ms = 0
+        """The time of the last tick, by the event loop's clock and by the wall clock."""
         self.paused = False
         self.transactions = 0
         """The number of transactions sent."""
@@ -96,6 +107,8 @@ class Northd:
         """The time of the last tick, if that tick left work for the next tick or for the stores."""
         self.on_round: Callable[[bool], None] | None = None
         """A statistics hook, called after every round with True if the round was a full recompute."""
+        self.on_northbound: Callable[[Sequence[Change]], None] | None = None
+        """Called with northbound changes before they are compiled. It may set `paused` to prevent that."""
 
     # The `Machine` interface
 
@@ -107,8 +120,20 @@ class Northd:
         term = self._term
         if term is None or term.is_busy:
             return self._unfinished_at
-        expiry_ms = self._compilation.deadlines.due_ms() if self._compilation else None
-        return min(self._unfinished_at, term.nb.due(), term.sb.due(), NEVER if expiry_ms is None else expiry_ms / 1000 - self.epoch_s)
+        return min(self._unfinished_at, term.nb.due(), term.sb.due(), self._next_expiry())
+
+    def _next_expiry(self) -> float:
+        """The time at which a MAC binding or FDB row expires, or at which to look whether the wall clock has been set."""
+        if self._compilation is None:
+            return NEVER
+        expiry_ms = self._compilation.deadlines.due_ms(self._now_wall_ms)
+        if expiry_ms is None:
+            return NEVER
+        remaining_s = (expiry_ms - self._now_wall_ms) / 1000
+        return self._now + min(remaining_s, MAX_SLEEP_S)
+
+    def _read_wall_clock(self, now: float) -> int:
+        return int(1000 * now) if self.wall_ms is None else self.wall_ms()
 
     def take(self) -> list[Any]:
         """No effects: transactions go through the stores."""
@@ -116,6 +141,8 @@ class Northd:
 
     def tick(self, now: float) -> None:
         """Read changes and write the differences; does nothing if there are none."""
+        self._now = now
+        self._now_wall_ms = self._read_wall_clock(now)
         self._unfinished_at = NEVER
         if self.paused or not self.is_active:
             self._term = self._compilation = None
@@ -177,12 +204,16 @@ class Northd:
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
         """Continue on other stores: `nb_store` may have any northbound rows, and `sb_store` must be a copy of the southbound database.
 
-        The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent again. `epoch_s` is
-        set to 0, so that no MAC binding or FDB row ages out.
+        The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent again. The wall
+        clock is no longer read, so that no MAC binding or FDB row ages out.
         """
         self._read_changes()
         self._feed_northbound(list(differences(self.nb, nb_store, tables_of(nb).values())))
-        self.nb, self.sb, self.epoch_s, self._term = nb_store, sb_store, 0.0, None
+        self.nb = nb_store
+        self.sb = sb_store
+        self.wall_ms = None
+        self.on_northbound = None
+        self._term = None
         for store in (nb_store, sb_store):
             store.take_changes()
         if self._compilation is not None:
@@ -202,6 +233,8 @@ class Northd:
         if not northbound and not southbound:
             return 0
         self._has_changes = True
+        if northbound and self.on_northbound is not None:
+            self.on_northbound(northbound)
         self._feed_northbound(northbound)
         self.db.feed(change for change in southbound if change.table in READ_BY_QUERIES)
         if self._term is not None:
@@ -222,18 +255,21 @@ class Northd:
 
     def _stand_by(self, changed_rows: int) -> None:
         """Periodically drain the query engine's queues while on standby, because an engine that has compiled before keeps queuing work and
-        results.
+        results. That work also fills the caches.
         """
         self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
             self._backlog = 0
             self.db.settle()
             self.db.rewind()
+            clear_caches()
 
     def _follow(self, term: Term, now: float) -> None:
         """Compile and write until nothing differs, or a transaction is still waiting for its reply."""
         self._unfinished_at = NEVER
         for _ in range(MAX_ROUNDS):
+            if self.paused:
+                break
             if term.sb.conclude(now) | term.nb.conclude(now):
                 self._compilation = None
             self._has_changes = self._write(term, self.compile(), now)
@@ -246,7 +282,7 @@ class Northd:
 
     def _write(self, term: Term, compilation: Compilation, now: float) -> bool:
         """Send the differences; returns whether there were any."""
-        wall_ms = int(1000 * (self.epoch_s + now))
+        wall_ms = self._read_wall_clock(now)
         # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))

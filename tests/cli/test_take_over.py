@@ -9,7 +9,7 @@ from pyovn.schemas import nb, sb
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 SOCKET = "unix:db.sock"
 DATABASE, WAIT = f"--db={SOCKET}", ("--wait=sb", f"--timeout={PATIENCE_S}")
@@ -67,6 +67,25 @@ def test_newer_schema_is_taken_over_only_while_its_additions_are_unused(place):
     eventually(lambda: "lacks" in (place.folder / "northd.log").read_text())
     assert named in (place.folder / "northd.log").read_text()
     assert (is_compiled(place, "first"), is_compiled(place, "second")) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("table", "row", "named"),
+    [
+        ("Logical_Switch", {"novel": "x"}, "Logical_Switch column novel"),
+        ("Novelty", {}, "table Novelty"),
+        ("Logical_Switch", {"other_config": ["map", [["novel", "x"]]]}, "Logical_Switch other_config:novel"),
+    ],
+)
+def test_active_northd_pauses_at_the_first_use_of_an_addition(place, table, row, named):
+    start_northd(place)
+    assert place.run("ovn-nbctl", DATABASE, *WAIT, "sync").returncode == 0
+    place.appctl("ovsdb-server/reconnect")
+    assert place.run("ovn-nbctl", DATABASE, *WAIT, "ls-add", "second").returncode == 0
+    insertion = {"op": "insert", "table": table, "row": row}
+    assert "error" not in place.run("ovsdb-client", "transact", SOCKET, json.dumps([nb.SCHEMA, insertion])).stdout
+    eventually(lambda: f"lacks: {named}." in (place.folder / "northd.log").read_text())
+    assert "paused" in place.appctl("status", target=f"{place.folder}/northd.ctl")
 
 
 def test_option_overrides_the_refusal(place):

@@ -56,6 +56,18 @@ def test_addresses_that_the_network_no_longer_has_leave_the_cache(monkeypatch) -
     assert parse_network.cache_info().currsize < 60
 
 
+def test_reconnections_do_not_postpone_the_clearing_of_caches(monkeypatch) -> None:
+    monkeypatch.setattr("pyovn.core.caches.MIN_REMOVED", 0)
+    pair = Pair()
+    pair.load(NETWORK)
+    for number in range(60):
+        pair.say(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.2.{number}.1/24",)}))
+        if number % 3 == 0:
+            pair.northd.compare_everything()
+            pair.northd.tick(0.0)
+    assert parse_network.cache_info().currsize < 60
+
+
 def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -> None:
     pair = Pair()
     pair.load(NETWORK)

@@ -50,7 +50,7 @@ def test_hv_cfg_is_that_of_the_slowest_chassis() -> None:
 
 def test_sb_cfg_timestamp_uses_the_wall_clock() -> None:
     pair = Pair()
-    pair.northd.epoch_s = 1_000_000.0
+    pair.northd.wall_ms = lambda: 1_000_002_500
     pair.load([nb.NBGlobal("global")])
     pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 1}), now=2.5)
     assert pair.northbound(nb.NBGlobal)[0].sb_cfg_timestamp == 1_000_002_500

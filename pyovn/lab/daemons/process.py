@@ -38,6 +38,9 @@ class Host(Protocol):
     shell: Shell
     new_uuid: Callable[[], str]
 
+    def wall_ms(self) -> int:
+        """The host's time of day in milliseconds."""
+
     def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
         """Open a stream. Raises `RemoteError` if no process listens there, or the host is unreachable."""
 
@@ -50,7 +53,7 @@ class Host(Protocol):
 
 def stored_world(host: Host) -> database_file.World:
     """The disk, clock and uuid source for a host's databases."""
-    return database_file.World(host.disk, host.new_uuid, lambda: int(host.world.now * 1000), schemas.classes_for)
+    return database_file.World(host.disk, host.new_uuid, host.wall_ms, schemas.classes_for)
 
 
 class LabLoop:

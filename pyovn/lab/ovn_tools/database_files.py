@@ -26,7 +26,7 @@ READABLE = {module.SCHEMA: module for module in (nb, sb)}
 
 def stored(node: Node) -> World:
     """The files, clock and uuids for the databases of a node."""
-    return World(NodeStorage(node), node.new_uuid, lambda: int(node.world.now * 1000), schemas.classes_for)
+    return World(NodeStorage(node), node.new_uuid, node.wall_ms, schemas.classes_for)
 
 
 def is_file(remotes: str) -> bool:

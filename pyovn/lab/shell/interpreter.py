@@ -41,6 +41,8 @@ class Interpreter:
 
     def __init__(self, builtins: Mapping[str, Builtin], now: Callable[[], float]) -> None:
         self.now = now
+        self.clock_offset_s = 0.0
+        """How far the machine's wall clock is ahead of `now`. `date -s` changes it."""
         self.builtins = builtins
         self.jobs = Jobs()
         self.programs: dict[str, Program] = {}

@@ -30,6 +30,13 @@ CHAINS = {"filter": ("INPUT", "FORWARD", "OUTPUT"), "nat": ("PREROUTING", "INPUT
 HARMLESS = re.compile(r"-j ACCEPT|(?:^| )-(?:[FXZLSN]|P \w+ ACCEPT)\b|--(?:list|flush)")
 
 
+def _seconds_of(date: str) -> int:
+    """The time that `date -s` is given."""
+    if not re.fullmatch(r"@[0-9]{1,12}", date):
+        raise unsupported("dates other than @SECONDS")
+    return int(date[1:])
+
+
 def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[str, Program]:
     """The programs of this module for one host, by command name."""
     new_uuid = uuid_source(f"uuidgen on {name}")
@@ -48,7 +55,10 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
     def date(options: ToolArguments) -> str:
         if options.operands not in ([], ["+%s"]):
             raise unsupported("formats other than +%s")
-        return f"{now():.0f}" + " s since the network began" * (not options.operands)
+        if "s" in options:
+            shell.clock_offset_s = _seconds_of(options.given["s"]) - now()
+        seconds = f"{now() + shell.clock_offset_s:.0f}"
+        return seconds if options.operands else f"{seconds} s since the network began"
 
     def nsenter(words: list[str], namespace: str, stdin: str) -> Outcome:
         if len(words) < 2 or not words[0].startswith("--net=") or words[1].startswith("-"):
@@ -63,12 +73,12 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
         "id": (lambda options: "root" if "n" in options else "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)", "gnu"),
         "uname": (uname, "amnors"),
         "nproc": (lambda options: "2", ""),
-        "date": (date, ""),
         "uptime": (lambda options: f"up {now() / 60:.0f} min", ""),
         "lsmod": (lambda options: "\n".join(["Module                  Size  Used by", *(f"{each:23} 16384  0" for each in MODULES)]), ""),
     }
     return {
         **{tool: _prints(tool, *declared) for tool, declared in facts.items()},
+        "date": _prints("date", date, "", valued="s"),
         "nsenter": nsenter,
         "ethtool": ethtool,
         **{tool: _installer(OVS_VERSION) for tool in ("apt", "apt-get", "aptitude", "dnf", "yum", "zypper", "apk", "pacman")},
@@ -78,12 +88,12 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
     }
 
 
-def _prints(name: str, text: Callable[[ToolArguments], str], flags: str) -> Program:
+def _prints(name: str, text: Callable[[ToolArguments], str], flags: str, valued: str = "") -> Program:
     """A program that parses its options and prints the line that `text` returns."""
 
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
         try:
-            line = text(parse(words, flags, ""))
+            line = text(parse(words, flags, valued))
         except ToolError as error:
             return _refused(name, error)
         return Outcome(line and f"{line}\n")

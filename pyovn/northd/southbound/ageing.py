@@ -97,8 +97,10 @@ class Deadlines:
             self._heap = [(deadline.at_ms, deadline.row, deadline) for deadline in self._waiting]
             heapify(self._heap)
 
-    def due_ms(self) -> int | None:
-        """The Unix time in milliseconds at which the next row is due for deletion; None if no row ages."""
+    def due_ms(self, wall_ms: int) -> int | None:
+        """The Unix time in milliseconds at which the next row is due for deletion; None if no row ages. `wall_ms` is the time now."""
+        # A clock that was set back must not lengthen the pause between two batches.
+        self._not_before_ms = min(self._not_before_ms, wall_ms + int(1000 * PAUSE_S))
         while self._heap and self._heap[0][2] not in self._waiting:
             heappop(self._heap)
         return max(self._heap[0][0], self._not_before_ms) if self._heap else None
@@ -110,7 +112,7 @@ class Deadlines:
 
     def _batch(self, db: Engine, wall_ms: int) -> Iterator[Deadline]:
         gone: dict[type[Table], int] = {}
-        while (due := self.due_ms()) is not None and due <= wall_ms:
+        while (due := self.due_ms(wall_ms)) is not None and due <= wall_ms:
             deadline = self._heap[0][2]
             limit = removal_limit(db, LIMITS[deadline.table])
             if limit and gone.get(deadline.table, 0) >= limit:

@@ -38,6 +38,7 @@ from pyovn.ovsdb.store import Pending
 
 T = TypeVar("T", bound=Table)
 Then = Callable[[Reply], None]
+OnRows = Callable[[Mapping[str, Any] | None], None]
 
 log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconnect")
 
@@ -106,6 +107,8 @@ class Replica:
         self._omitting = -1
         """The request id of the latest transaction whose inserted rows the server may omit from its update; see `own_rows`."""
         self._forwarded: dict[int, Then] = {}
+        self._watchers: dict[str, OnRows] = {}
+        """The callbacks of `watch`, by the ids of their monitors."""
         self._next_id = 0
         self._now = 0.0
 
@@ -183,6 +186,26 @@ class Replica:
         """Ask the server to give up a forwarded transaction that is still waiting."""
         if ident in self._forwarded:
             self._send(Notify("cancel", [ident]))
+
+    def watch(self, columns: Mapping[str, Sequence[str]], on_rows: OnRows) -> Callable[[], None]:
+        """Monitor columns that the copy does not hold, until the connection ends or the returned function is called.
+
+        `on_rows` gets the initial rows and then each update, as <table-updates> (RFC 7047 4.1.6), or None if the server refuses.
+        """
+        ident = f"watch {self._next_id}"
+
+        def on_reply(reply: Reply) -> None:
+            if ident in self._watchers:
+                on_rows(reply.result if reply.error is None else None)
+
+        def stop() -> None:
+            if self._watchers.pop(ident, None) is not None:
+                self._ask("monitor_cancel", [ident], lambda reply: None)
+
+        self._watchers[ident] = on_rows
+        requests = {table: [{"columns": list(names)}] for table, names in columns.items()}
+        self._ask("monitor", [self.name, ident, requests], on_reply)
+        return stop
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
         """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows). All changes before
@@ -415,6 +438,7 @@ class Replica:
         self._watching = self._owns_lock = self._is_downloading = False
         self._asked_lock = None
         self._replies.clear()
+        self._watchers.clear()
         under_way, self._in_flight = self._in_flight, {}
         for pending, _, _ in under_way.values():
             pending.done, pending.error = True, OvsdbError("disconnected", reason or "connection closed")
@@ -486,6 +510,8 @@ class Replica:
                 self._apply_server_updates(params[-1])
             elif (monitor := self._monitor_named(params[0])) is not None:
                 self._update(monitor, message.method, params)
+            elif isinstance(params[0], str) and params[0] in self._watchers:
+                self._watchers[params[0]](params[-1])
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
         elif message.method == "monitor_canceled" and any(map(self._monitor_named, params)):

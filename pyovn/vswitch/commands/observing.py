@@ -37,7 +37,8 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)
     full = _full_zones(connections, {zone for _, observed, _ in last.waiting for zone in observed.zones})
     timed_events = ((at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting)
-    events = [{"time": ofproto.epoch_s + at, **event} for at, event in timed_events if event]
+    epoch_s = ofproto.read_epoch_s()
+    events = [{"time": epoch_s + at, **event} for at, event in timed_events if event]
     return json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow}) + "\n"
 
 

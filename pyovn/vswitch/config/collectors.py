@@ -49,7 +49,7 @@ def configure(ofproto: Ofproto, store: Store, now: float) -> None:
     for name in [name for name, settings in before[1].items() if agents.get(name) != settings]:
         ofproto.effects += ofproto.agents.pop(name).flush(now)
     for key in exporters.keys() - ofproto.exporters.keys():
-        ofproto.exporters[key] = ipfix.Exporter(exporters[key], ofproto.epoch_s)
+        ofproto.exporters[key] = ipfix.Exporter(exporters[key], ofproto.read_epoch_s)
     for name in sorted(agents.keys() - ofproto.agents.keys()):
         taken = {agent.number for agent in ofproto.agents.values()}
         number = next(each for each in count(sflow.FIRST_SUB_AGENT) if each not in taken)

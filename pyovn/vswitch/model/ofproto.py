@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from pyovn.core.budget import Budget, Steps
-from pyovn.core.caches import Turnover
 from pyovn.core.compiled import IS_COMPILED
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
@@ -148,13 +147,12 @@ class Ofproto:
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
     """The state of the random number generator for samples that ovs-vswitchd takes itself."""
-    epoch_s: float = 0.0
-    """The wall-clock time, in seconds since 1970, at which the event loop's clock was 0."""
+    read_epoch_s: Callable[[], float] = float
+    """Returns the wall-clock time, in seconds since 1970, at which the event loop's clock was 0. It changes when the clock is set."""
     hits: int = 0
     misses: int = 0
     lost: int = 0
     """The number of packets that were dropped on their way from the kernel to the slow path."""
-    turnover: Turnover = field(default_factory=Turnover)
     awaits_flows: bool | None = None
     """Whether `flow-restore-wait` has been true since the start; None until the database is read."""
     has_awaited_flows: bool = False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
@@ -80,10 +80,11 @@ class Domain:
 
 
 class Exporter:
-    """The IPFIX exporter of a collector set or a bridge. `epoch_s` is the wall-clock time at which the event loop's clock was 0."""
+    """The IPFIX exporter of a collector set or a bridge. `read_epoch_s` returns the time of day when the event loop's clock was 0."""
 
-    def __init__(self, settings: Settings, epoch_s: float) -> None:
-        self.settings, self._epoch_s = settings, epoch_s
+    def __init__(self, settings: Settings, read_epoch_s: Callable[[], float]) -> None:
+        self.settings = settings
+        self._read_epoch_s = read_epoch_s
         self.records: dict[Key, Record] = {}
         """The cached flow records, oldest first."""
         self.flows = self.messages = 0
@@ -129,8 +130,10 @@ class Exporter:
     def _message(self, key: Key, record: Record, reason: int, now: float) -> bytes:
         if key.domain not in self._domains and len(self._domains) >= MAX_DOMAINS:
             self._domains.clear()
-        domain, export_time = self._domains.setdefault(key.domain, Domain()), int(self._epoch_s + now) + 1
-        ages = (min(int((export_time - self._epoch_s - at) * 1e6), 0xFFFFFFFF) for at in (record.first, record.last))
+        domain = self._domains.setdefault(key.domain, Domain())
+        epoch_s = self._read_epoch_s()
+        export_time = int(epoch_s + now) + 1
+        ages = (min(int((export_time - epoch_s - at) * 1e6), 0xFFFFFFFF) for at in (record.first, record.last))
         counters = dict(zip(_COUNTERS, (*ages, round(record.packets), round(record.frame_bytes), reason)))
         counters |= {_OCTET_DELTA_COUNT: round(record.ip_bytes)} if record.ip_bytes else {}
         elements = (*key.elements, *counters)
