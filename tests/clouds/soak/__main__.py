@@ -57,7 +57,7 @@ class Soak:
             self.prepare(fault)
         began = time.monotonic()
         with ThreadPoolExecutor(1) as thread, fault.cause(self._cloud):
-            change = thread.submit(self._cloud.cluster.sync)
+            change = thread.submit(self._cloud.time_a_change)
             time.sleep(fault.held_s)
         time.sleep(AFTERMATH_S)
         figures = [*self._outages(fault.name, began, fault.open_bound_s, fault.new_bound_s), change.result() or float("inf")]

@@ -83,6 +83,7 @@ class Cloud:
         if upstream:
             site.outside.complete_checksums("public")
         self.guests = {}
+        self._timed_changes = 0
         self._dhcp = {subnet: self._create_dhcp(subnet) for subnet in SUBNETS}
         self.cluster.commit("ls-add public", "lsp-add-localnet-port public uplink public")
         self._add_lasting_tenants()
@@ -111,6 +112,18 @@ class Cloud:
             "lr-lb-add t1 lb",
         )
         assert self.cluster.sync() is not None, "the hosts do not apply the configuration"
+
+    def time_a_change(self):
+        """The seconds until all hosts have applied a change to their flows, or None if that takes too long.
+
+        A bare `sync` would not do: a host whose flows stay the same acknowledges it even while its switch is stopped. So this replaces
+        a route of a router that all hosts have.
+        """
+        old_prefix = f"198.51.100.{self._timed_changes % 256}/32"
+        self._timed_changes += 1
+        new_prefix = f"198.51.100.{self._timed_changes % 256}/32"
+        commands = f"--if-exists lr-route-del t1 {old_prefix} -- --may-exist lr-route-add t1 {new_prefix} {UPLINK}"
+        return self.cluster.sync(commands=commands)
 
     def tenant_commands(self, tenant, public):
         """The commands for a router with SNAT at the address ending in `public`, two switches and a port group with ACLs."""

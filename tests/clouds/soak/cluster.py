@@ -86,11 +86,11 @@ class Cluster:
             if mark in eventually(lambda: self.client.run("ovn-nbctl --timeout=20 list NB_Global 2>/dev/null").stdout):
                 return
 
-    def sync(self, seconds=PATIENCE_S):
-        """The seconds until all hosts have applied a new change, or None if that takes too long."""
+    def sync(self, seconds=PATIENCE_S, commands="sync"):
+        """The seconds until all hosts have applied the commands, which may run twice, or None if that takes too long."""
         began = time.monotonic()
         while (left := int(began + seconds - time.monotonic())) > 0:
-            if not self.client.run(f"ovn-nbctl --timeout={left} --wait=hv sync", left + 10).returncode:
+            if not self.client.run(f"ovn-nbctl --timeout={left} --wait=hv -- {commands}", left + 10).returncode:
                 return time.monotonic() - began
             time.sleep(0.5)
         return None
