@@ -11,6 +11,8 @@ TESTS ?= tests
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
 KERNEL_SCRIPTS ?= module ebpf oracle
+# The Pythons that `make release-check` tests besides the default one: the one that never frees interned strings, and the newest.
+PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 # The release from which the soak upgrades a host.
 PREVIOUS ?= 08fa2767
@@ -43,13 +45,17 @@ quick: $(VENV)/.developing
 test: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long'
 
+# `make test` and the test for growth on another Python, in a copy of the checkout: `make test-python-3.12`.
+test-python-%:
+	sh tests/other_python.sh $*
+
 # The lines and branches that the tests of `make test` run in pytest's processes; daemons that they start are not measured.
 coverage: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long' --cov --cov-report=term:skip-covered --cov-report=html
 
-# Networks of real processes, more seeds and the slower comparisons with Open vSwitch.
+# Networks of real processes, more seeds and the slower comparisons with Open vSwitch. PART=N runs about 15 minutes of them.
 test-long: $(VENV)/.developing system
-	$(PYTEST) $(TESTS) -m long
+	PYOVN_PART=$(PART) $(PYTEST) $(TESTS) -m long
 
 # The comparisons with an installation of upstream OVN and Open vSwitch. The other targets use recorded results instead.
 test-reference: $(VENV)/.developing system
@@ -134,7 +140,7 @@ check: lint test
 
 # All suites that .ci/run leaves out, with a table of their results. It resumes an earlier run; RELEASE_CHECK=--help lists its options.
 release-check: $(VENV)/.developing
-	@$(BIN)/python -m tests.suites --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
+	@$(BIN)/python -m tests.suites --pythons $(PYTHONS) --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
 
 # Compiles the modules that setup.py lists with mypyc, without changing what Python imports.
 build-compiled: $(BUILT)/.done
@@ -153,7 +159,7 @@ pure:
 	rm -rf build/lib* build/temp*
 	find pyovn -name '*.so' -delete
 
-# The short tests of the compiled modules, and the long tests that are marked `essential`: see tests/schedule.py.
+# The short tests of the compiled modules, and the long tests that are marked `essential` or `ci_only`: see tests/schedule.py.
 check-compiled: $(VENV)/.developing system
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \

@@ -18,7 +18,7 @@ from hypothesis.internal.conjecture import providers
 
 from pyovn.core.failure import forget_logged
 from pyovn.daemons.real.logging import VlogFormatter
-from tests import leftovers, schedule
+from tests import durations, leftovers, schedule
 from tests.integration.needs import missing
 from tests.integration.traffic import inside
 
@@ -56,7 +56,10 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
     schedule.add_markers(items, config.cache)
-    schedule.mark_for_compiled_run(items, config.cache)
+    if part := os.environ.get("PYOVN_PART"):
+        files = durations.files_of_part(part, [item.nodeid for item in items if item.get_closest_marker("long")])
+        config.hook.pytest_deselected(items=[item for item in items if durations.file_of(item.nodeid) not in files])
+        items[:] = [item for item in items if durations.file_of(item.nodeid) in files]
 
 
 def pytest_collection_finish():
@@ -157,8 +160,11 @@ def reserved_port():
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    """Record the durations for `make quick`, and print why tests were skipped, the commonest reason first."""
-    schedule.record_durations([*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())], config.cache)
+    """Record the durations for `make quick` and `make test-long`, and print why tests were skipped, the commonest reason first."""
+    reports = [*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())]
+    schedule.record_durations(reports, config.cache)
+    if not hasattr(config, "workerinput"):
+        durations.record(report for report in reports if "long" in report.keywords)
     reasons = Counter(str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
     if reasons:
         named = "; ".join(f"{reason} ({count})" for reason, count in reasons.most_common(4))

@@ -9,7 +9,7 @@ from statistics import fmean
 import pytest
 
 SAMPLE_STEP = 4
-"""`make test` runs one in this many cases of a function or file that is marked `sampled`."""
+"""CI runs one in this many seeds of a function that is marked `sampled`."""
 
 HEAVY = (
     "tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/",
@@ -21,7 +21,7 @@ short files.
 
 OF_COMPILED_MODULES = (
     "tests/ovsdb/", "tests/query/", "tests/northd/", "tests/runtime/", "tests/vswitch/", "tests/controller/test_lookahead.py",
-    "tests/controller/test_sequence_numbers.py", "tests/api/test_stored.py",
+    "tests/controller/test_sequence_numbers.py", "tests/api/test_stored.py", "tests/histories/",
 )  # fmt: skip
 """The tests of the modules that mypyc compiles."""
 
@@ -35,48 +35,63 @@ def function_of(test_id):
     return test_id.partition("[")[0]
 
 
+def left_out_of_samples(items):
+    """The ids of the cases that CI does not run because their function is `sampled`.
+
+    A sample leaves out only seeds: each function runs with every combination of its other parameters.
+    """
+    seeds_seen = Counter()
+    left_out = set()
+    for item in items:
+        sample = item.get_closest_marker("sampled")
+        if sample is None:
+            continue
+        parameters = dict(item.callspec.params) if hasattr(item, "callspec") else {}
+        if parameters.pop("seed", None) is None:
+            raise pytest.UsageError(f"{item.nodeid} is marked `sampled`, but has no parameter `seed`")
+        group = function_of(item.nodeid), repr(parameters)
+        if seeds_seen[group] % sample.kwargs.get("step", SAMPLE_STEP):
+            left_out.add(item.nodeid)
+        seeds_seen[group] += 1
+    return left_out
+
+
 def add_markers(items, cache):
-    """Mark the cases that a sample leaves out as `long`, and the fast ones of the rest as `quick`."""
+    """Add the markers `long`, `quick` and `compiled`, by which the targets of the Makefile select their tests."""
     not_quick = set(cache.get(NOT_QUICK, []))
-    cases = Counter()
+    left_out = left_out_of_samples(items)
+    repeated = Counter()
     for item in items:
         function = function_of(item.nodeid)
-        # A file's sample is taken from the cases that its functions' samples leave.
-        for marked, sample in item.iter_markers_with_node("sampled"):
-            group = function_of(marked.nodeid)
-            cases[group] += 1
-            if (cases[group] - 1) % sample.kwargs.get("step", SAMPLE_STEP):
-                item.add_marker(pytest.mark.long)
-                break
-        if function not in not_quick and not item.get_closest_marker("long"):
+        is_long = bool(item.get_closest_marker("long"))
+        is_essential = bool(item.get_closest_marker("essential"))
+        if item.nodeid in left_out:
+            is_long = True
+            is_essential = False
+        elif item.get_closest_marker("ci_only") and not is_long:
+            is_long = True
+            is_essential = True
+
+        if is_long:
+            item.add_marker(pytest.mark.long)
+        elif function not in not_quick:
             item.add_marker(pytest.mark.quick)
 
-
-def mark_for_compiled_run(items, cache):
-    """Mark the essential tests and the short tests of the compiled modules as `compiled`.
-
-    `make test` has run all of the short ones uncompiled, so a sample of the cases of each slow function is enough.
-    """
-    not_quick = set(cache.get(NOT_QUICK, []))
-    cases = Counter()
-    for item in items:
-        function = function_of(item.nodeid)
-        if essential := item.get_closest_marker("essential"):
-            step = essential.kwargs.get("step", 1)
-        elif function.startswith(OF_COMPILED_MODULES) and not item.get_closest_marker("long"):
-            step = SAMPLE_STEP if function in not_quick else 1
-        else:
-            continue
-        if cases[function] % step == 0:
+        if is_essential:
             item.add_marker(pytest.mark.compiled)
-        cases[function] += 1
+        elif function.startswith(OF_COMPILED_MODULES) and not is_long:
+            # `make test` has run all of these cases uncompiled, so a slow function repeats only some.
+            if function not in not_quick or repeated[function] % SAMPLE_STEP == 0:
+                item.add_marker(pytest.mark.compiled)
+            repeated[function] += 1
 
 
 def has_no_compiled_test(file, root):
     """Whether a run of the `compiled` tests can save the import of a file."""
     if not file.match("test_*.py") or str(file.relative_to(root)).startswith(OF_COMPILED_MODULES):
         return False
-    return "mark.essential" not in file.read_text()
+    text = file.read_text()
+    return "mark.essential" not in text and "mark.ci_only" not in text
 
 
 def record_durations(reports, cache):

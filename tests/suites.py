@@ -59,9 +59,9 @@ def all_suites(options, commit):
     modules = SOURCES if options.uncompiled else COMPILED
     if modules == COMPILED:
         yield Suite("test", ("test", f"TESTS={' '.join(OF_COMPILED_MODULES)}"), COMPILED)
-        # The compiled modules do not accept the simulated event loop of the histories.
-        yield Suite("histories", ("test-long", "TESTS=tests/histories"), SOURCES)
     yield Suite("test-long", ("test-long",), modules)
+    for version in options.pythons:
+        yield Suite(f"python-{version}", (f"test-python-{version}",), SOURCES)
     yield Suite("test-reference", ("test-reference",), modules, (REFERENCE,), uses_reference=True)
     for kernel in options.kernels:
         # Only the newest kernel has the timeouts that the oracle needs.
@@ -181,6 +181,7 @@ def parse(arguments):
     add("--again", action="store_true", help="also run the suites that have passed on this commit")
     add("--uncompiled", action="store_true", help="test the sources instead of the compiled modules")
     add("--report", action="store_true", help="run nothing, and only print the table")
+    add("--pythons", nargs="*", default=[], metavar="VERSION", help="the Pythons to test besides this one")
     add("--kernels", nargs="*", default=[], metavar="VERSION", help="the kernels, oldest first")
     add("--clouds", nargs="*", default=[], metavar="NAME")
     add("--records", type=Path, required=True, metavar="DIRECTORY", help="where results and logs are kept")

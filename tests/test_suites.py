@@ -77,7 +77,7 @@ def test_a_suite_during_which_the_checkout_changes_has_not_passed(check):
 
 @pytest.mark.long
 def test_modules_are_compiled_again_after_a_suite_that_removes_them(check):
-    assert check("--only", "histories", "test-long")[1] == ["test-long sources", "test-long compiled"]
+    assert check("--pythons", "3.12", "--only", "python-*", "test-uplinks")[1] == ["test-python-3.12 sources", "test-uplinks compiled"]
     assert Path("modules").read_text() == "sources\n"
 
 

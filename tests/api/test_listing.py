@@ -65,7 +65,6 @@ def test_promised_commands_and_fixtures_exist():
     assert {"ovn", "ovn_sockets"} <= vars(pkgutil.resolve_name(PROJECT["entry-points"]["pytest11"]["pyovn"])).keys()
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(
     ("module", "program"),
     [
@@ -98,7 +97,6 @@ def test_version_option_prints_the_package_version_and_the_git_commit(capsys, tm
         assert commit(package) == known
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["switches.py", "flow.py", "lab.py"])
 def test_api_examples_print_the_output_shown_in_their_comments(name, ovn_sockets):
     text = re.search(rf"^```python\n# {name}.*?\n(.*?)^```", (ROOT / "docs" / "api.md").read_text(), re.MULTILINE | re.DOTALL)[1]

@@ -12,7 +12,6 @@ from tests.cli.agreement import LISTS, commands, ours, read, reference
 NAMES = sorted(path.stem for path in LISTS.glob("*.txt"))
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("name", NAMES)
 def test_ctl_command_output_matches_the_recording_from_upstream(name: str) -> None:
     recorded = read(LISTS / f"{name}.recorded")

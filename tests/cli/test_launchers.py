@@ -71,7 +71,6 @@ WITHOUT_PACKAGES = [
 ]  # fmt: skip
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(("name", "words", "status"), WITHOUT_PACKAGES, ids=[case[0] for case in WITHOUT_PACKAGES])
 def test_programs_run_without_site_packages_on_the_path(name: str, words: list[str], status: int) -> None:
     module, _, function = MAINS[name].partition(":")

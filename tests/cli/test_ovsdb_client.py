@@ -101,13 +101,11 @@ THE_SAME = [
 ]
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("words", "text"), SAID, ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else "")
 def test_ovsdb_client_commands_print_the_expected_output(place: Place, words: list[str], text: str) -> None:
     assert shown(place, *words) == text
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize("words", THE_SAME, ids=lambda words: " ".join(words)[:50])
 def test_ovsdb_client_output_matches_upstream(place: Place, words: list[str]) -> None:
     theirs = program("ovsdb-client")

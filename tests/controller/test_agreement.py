@@ -33,7 +33,6 @@ def check(recording: dict[str, Any]) -> None:
     assert unwritten(db) == []
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("path", sorted(RECORDED.glob("*.json.gz")), ids=lambda path: path.name.split(".")[0])
 def test_openflow_flows_match_the_recording_from_upstream(path: Path) -> None:
     check(read(path))

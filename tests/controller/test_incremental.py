@@ -53,7 +53,6 @@ def turned(change: Sequence[Fact]) -> list[Fact]:
     return [Fact(fact.table, fact.uuid, fact.new, fact.old) for fact in change]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("path", RECORDINGS, ids=lambda path: path.name.removesuffix(".json.gz"))
 def test_incrementally_computed_flows_equal_those_of_a_freshly_started_controller(path: object) -> None:
     recording = read(path)  # type: ignore[arg-type]

@@ -62,7 +62,6 @@ def round_trips(host):
     return next(count for count, (has_rows, flows) in enumerate(seen) if has_rows and flows > seen[0][1])
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("tenants", [2, MANY + 2])
 def test_first_port_of_a_network_takes_three_round_trips(tenants):
     _, host = cloud(tenants)
@@ -70,7 +69,6 @@ def test_first_port_of_a_network_takes_three_round_trips(tenants):
     assert round_trips(host) <= 3
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("tenants", [2, MANY + 2])
 def test_gateway_loads_a_new_router_in_three_round_trips(tenants):
     pair, host = cloud(tenants)

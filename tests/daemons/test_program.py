@@ -7,17 +7,17 @@ import re
 import select
 import signal
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from pyovn.cli.version import version_text
+from pyovn.runtime.process.daemonize import MIN_LIFE_S
 from pyovn.runtime.process.descriptors import pidfd_open
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
-
-pytestmark = pytest.mark.sampled(step=2)
 
 
 @pytest.fixture
@@ -77,6 +77,23 @@ def test_monitor_restarts_a_daemon_that_crashed(place: Place) -> None:
     assert f"|daemon_unix(monitor)|ERR|1 crashes: pid {pid} died, killed (Segmentation fault), restarting\n" in logged
 
 
+@pytest.mark.long
+@pytest.mark.essential
+def test_monitor_pauses_before_it_restarts_a_daemon_that_keeps_crashing(place: Place) -> None:
+    def crash_and_await_restart() -> None:
+        pid = int((place.folder / "ovsdb-server.pid").read_text())
+        watched = pidfd_open(pid)
+        os.kill(pid, signal.SIGSEGV)
+        wait_for_end(watched)
+        eventually(lambda: place.appctl("version").startswith("ovsdb-server"))
+
+    place.start("ovsdb-server", "--no-dbs", "--monitor")
+    began = time.monotonic()
+    crash_and_await_restart()
+    crash_and_await_restart()
+    assert time.monotonic() - began >= MIN_LIFE_S
+
+
 def test_monitor_and_restarted_daemon_write_to_the_new_log_after_a_rotation(place: Place) -> None:
     place.start("ovsdb-server", "--no-dbs", "--monitor")
     log = place.folder / "ovsdb-server.log"
@@ -133,7 +150,6 @@ REFUSED = [
 ]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("words", "line"), REFUSED)
 def test_startup_error_prints_one_line(place: Place, words: list[str], line: str) -> None:
     done = place.run("ovsdb-server", "-vconsole:off", *words)

@@ -10,7 +10,7 @@ from pyovn.diagnostics.doctor.report import examine
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab, type_in
 
-pytestmark = pytest.mark.sampled(step=16)
+pytestmark = pytest.mark.ci_only
 
 SET = "ovs-vsctl set Open_vSwitch . external_ids:"
 VXLAN = f"node1# {SET}ovn-encap-type=vxlan\nnode2# {SET}ovn-encap-type=vxlan\n"
@@ -57,7 +57,6 @@ def pings(lab, address):
     return lab.sh("node1", f"ip netns exec vm1 ping -c 2 -W 1 {address}").status == 0
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("name", FAULTS)
 def test_why_problems_and_doctor_all_name_a_fault(name):
     commands, question, host, words = FAULTS[name]

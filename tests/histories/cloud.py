@@ -15,7 +15,9 @@ from functools import cache
 from hashlib import sha256
 from random import Random
 
+from pyovn.ovsdb.serving import server
 from pyovn.schemas import nb, sb
+from tests.histories.budgets import server_budgets
 from tests.histories.cloud_flows import Tables
 from tests.histories.cloud_model import expected
 from tests.histories.cloud_plan import CENTRAL, HEALTHY, HOSTS, STANDBY, VMS, draw, exists
@@ -246,12 +248,16 @@ def play(seed, steps):
     def on_copy():
         history.random.seed(seed)
         history.site.random.seed(seed)
+        # These servers have started before the seed was known.
+        for databases in (history.site.central.databases, *(node.databases for node in history.net.nodes.values())):
+            databases.machine.server.budget.share_ns = server.SHARE_NS
         for step in (*steps, ["heal", ""], ["start-afresh", ""]):
             history.step(*step)
         files = b"".join(file.data for node in history.net.nodes.values() for file in node.disk.files.values())
         return f"{history.net.now} {sha256(files).hexdigest()}"
 
-    return forked(on_copy)
+    with server_budgets(seed):
+        return forked(on_copy)
 
 
 HISTORIES = Histories("tests.histories.cloud", draw, play)

@@ -18,6 +18,7 @@ from pyovn.northd.writer import OLD_FAULT_S
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import EVERY, Update, by_uuid
 from pyovn.schemas import nb, sb
+from tests.histories.budgets import server_budgets
 from tests.histories.compiler_edits import EDITS, NORTHBOUND, SOUTHBOUND
 from tests.histories.compiler_site import Compiler, hurried
 from tests.histories.compiler_watch import Watch
@@ -204,7 +205,7 @@ def play(seed, steps):
     """Run the steps, then end all faults and check the result. Returns the `History`."""
     start = seed % len(STARTS)
     files = [release and converted(release, name) for release, name in zip(STARTS[start], DATABASES)]
-    with hurried():
+    with hurried(), server_budgets(seed):
         history = History(start, files)
         history.follow(seed, steps)
     return history

@@ -23,6 +23,7 @@ from pyovn.ovsdb.serving.remotes import RemoteOptions
 from pyovn.ovsdb.storage.database_file import create_file, database_of, open_file
 from pyovn.ovsdb.storage.log import decode
 from tests.histories import database_rows as rows
+from tests.histories.budgets import server_budgets
 from tests.histories.database_hosts import ClientHost, Command, Lost, ServerHost
 from tests.histories.database_rows import FIXED_PORT, NAME, OTHER, PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT, WAITS, WRITES, state_of
 from tests.histories.database_rules import Rules, Write
@@ -278,7 +279,11 @@ def play(seed, steps):
     """Run the steps, then end all faults and check the result. Returns the next random number, which serves as a digest of everything
     that happened.
     """
-    site = Site(seed)
+    with server_budgets(seed):
+        return _play_on(Site(seed), steps)
+
+
+def _play_on(site, steps):
     logging.getLogger("jsonrpc").addHandler(site.rules)
     try:
         for name in site.hosts:

@@ -6,14 +6,19 @@ Only sockets are simulated: the streams, `Link`s and `Service`s above them are t
 
 from __future__ import annotations
 
+import runpy
 from collections import defaultdict, deque
 from dataclasses import dataclass
+from pathlib import Path
 
 from pyovn.core.machine import NEVER
 from pyovn.core.remote import RemoteError
 from pyovn.daemons.link import Link
+from pyovn.runtime.io import stream as stream_module
 from pyovn.runtime.io.network import Network
-from pyovn.runtime.io.stream import Stream
+
+Stream = runpy.run_path(str(Path(stream_module.__file__).with_name("stream.py")))["Stream"]
+"""Always from the source, because the compiled class accepts only real loops and sockets. All layers above it may be compiled."""
 
 BUFFER_SIZE = 64 * 1024
 """How many unread bytes a connection holds in each direction."""

@@ -14,7 +14,8 @@ TURN_S = 0.001
 events.
 """
 
-MAX_BUSY_TURNS = 5000
+MAX_BUSY_TURNS = 30_000
+"""With the smallest budgets, a server takes two iterations for each row of a download."""
 
 
 class Simulation:

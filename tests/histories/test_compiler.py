@@ -17,8 +17,13 @@ FOUND = (282, 358, 816, 899)
 
 
 @pytest.mark.sampled(step=40)
-@pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
+@pytest.mark.parametrize("seed", seeds(72))
 def test_random_edits_and_faults_keep_the_invariants(seed):
+    HISTORIES.check(seed)
+
+
+@pytest.mark.parametrize("seed", FOUND)
+def test_seeds_that_once_failed_now_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
 

@@ -96,7 +96,6 @@ def in_linux(own_namespace):
         yield tracker
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["python", "in_ebpf", "in_linux"])
 def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regularly(request, name):
     tracker, now = request.getfixturevalue(name), time.monotonic()

@@ -119,7 +119,6 @@ VIPS: list[tuple[str, tuple[str, ...], list[str]]] = [
 ]  # fmt: skip
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("lines", "expected"), [case[1:] for case in CASES + VIPS], ids=[case[0] for case in CASES + VIPS])
 def test_routes_are_learned_by_the_other_zone(lines: tuple[str, ...], expected: list[str]) -> None:
     zones = start("az1", "az2")

@@ -41,7 +41,6 @@ class Server:
             self.node.inject("ens9", frame)
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("node", ["node1", "node2"])
 def test_vm_gets_its_address_from_a_relayed_server(node):
     net = provider_network()

@@ -6,8 +6,6 @@ import pytest
 
 from tests.lab.provider import answers, provider_network, settle
 
-pytestmark = pytest.mark.sampled(step=2)
-
 PING = 'inport == "p1" && eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.dst == 10.0.0.2 && icmp4.type == 8'
 
 

@@ -69,7 +69,6 @@ def test_both_fragments_of_a_datagram_to_a_vip_reach_the_backend(served: Served,
     assert arrived == [(SERVER, whole[:880]), (SERVER, whole[880:])]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("family", [0, 1])
 @pytest.mark.parametrize("size", [2000, 9000, 30000])
 def test_reassembled_datagrams_cross_tunnels(family: int, size: int) -> None:

@@ -7,8 +7,6 @@ import pytest
 from pyovn.lab.network import Network
 from pyovn.packet import ethernet, igmp, ipv4, udp
 
-pytestmark = pytest.mark.sampled
-
 IPV4 = ethernet.TYPE_IPV4.to_bytes(2)
 GROUP = 0xEF010101
 GROUP_MAC = 0x01005E010101

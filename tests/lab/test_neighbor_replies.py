@@ -8,8 +8,6 @@ import pytest
 
 from tests.lab.provider import listen, provider_network, settle
 
-pytestmark = pytest.mark.sampled(step=2)
-
 ROUTER_MACS = (bytes.fromhex("020000000101"), bytes.fromhex("020000000201"))
 GATEWAY_ROUTER = "clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1"
 

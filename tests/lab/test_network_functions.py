@@ -45,7 +45,6 @@ class Redirected:
         return self.net.sh("node1", command).status == 0, list(self.entered)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("host", ["node1", "node2"])
 @pytest.mark.parametrize(
     ("acl", "entered"),

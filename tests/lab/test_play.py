@@ -100,7 +100,6 @@ JUDGED = {
 }  # fmt: skip
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("name", JUDGED)
 def test_page_passes_only_if_its_output_matches_or_the_difference_is_verified(name, tmp_path, capsys):
     block, status, text = JUDGED[name]
@@ -142,7 +141,6 @@ FORMS = {
 }
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
 def test_page_gives_the_same_results_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])
@@ -171,7 +169,6 @@ def test_commands_that_never_terminate_are_stopped(tmp_path: Path, capsys: pytes
     assert capsys.readouterr().out.count("stopped:") >= 3
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("name", "size"), [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")]
 )
@@ -192,7 +189,6 @@ def test_undeclared_encodings_are_detected(text, encodings):
     assert {decode(page.encode(encoding)) for encoding in encodings.split()} == {page}
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("line", "limits", "why"),
     [

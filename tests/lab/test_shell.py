@@ -70,7 +70,6 @@ FAILING = [
 ]
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("line", "status", "message"), FAILING)
 def test_failing_command_line_prints_one_error_and_sets_the_exit_status(line: str, status: int, message: str) -> None:
     outcome = Network().machine("host").shell.run(line)

@@ -76,7 +76,6 @@ def variety() -> Iterator[bytes]:
     yield ethernet.build(Ethernet(OTHER, OWN, 0x88B5, b"hello"))
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.skipif(shutil.which("tcpdump") is None, reason="needs tcpdump")
 @pytest.mark.parametrize("flags", [[], ["-e"]])
 def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None:

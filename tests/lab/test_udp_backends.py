@@ -9,7 +9,7 @@ import pytest
 
 from tests.lab.provider import provider_network, settle
 
-pytestmark = pytest.mark.sampled(step=16)
+pytestmark = pytest.mark.ci_only
 
 FAMILIES = {"ipv4": ("10.0.9.9", "10.0.0.2", "10.0.0.3"), "ipv6": ("fd09::9", "fd00::2", "fd00::3")}
 

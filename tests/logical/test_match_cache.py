@@ -44,7 +44,6 @@ def drawn() -> list[str]:
     return [" && ".join(draw.choices(ASKED, k=draw.randint(1, 4))) for _ in range(1500)]
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("needs", [None, "ip4", "tcp"])
 def test_cached_compilation_equals_a_full_one(needs: str | None) -> None:
     needed = parse(needs) if needs else None

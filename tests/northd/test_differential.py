@@ -57,7 +57,7 @@ def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Allotments, "_has_had_hosts", lambda _: False)
 
 
-@pytest.mark.sampled(step=16)
+@pytest.mark.ci_only
 @pytest.mark.parametrize("name", NETWORKS)
 def test_southbound_rows_have_the_recorded_fingerprints(name: str) -> None:
     steps, expected = recorded(name)

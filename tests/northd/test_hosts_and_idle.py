@@ -21,7 +21,6 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
     return {f"{problem.table} {problem.row}": (problem.fact, problem.remedy) for problem in shown(changes)}
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("commands", "row", "fact"),
     [

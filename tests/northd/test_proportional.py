@@ -241,7 +241,7 @@ def test_cost_of_a_chassis_update_does_not_grow_with_the_network(news: str) -> N
     assert grown(lambda pair: cost_of_news(pair, NEWS[news](pair))) == {}
 
 
-@pytest.mark.sampled(step=8)
+@pytest.mark.ci_only
 @pytest.mark.parametrize("table", ROWS, ids=lambda table: table.__table__)
 def test_cost_of_any_column_change_does_not_grow_with_the_network(table: type[Table]) -> None:
     found: dict[tuple[str, str], int] = {}

@@ -23,7 +23,6 @@ def shadowed(*acls):
     return network, [each for each in Finder(network.nb).find() if "shadowed" in each.fact]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("others", "is_shadowed"),
     [

@@ -46,7 +46,6 @@ def test_wrong_length_fields_raise_only_openflow_errors(part: int) -> None:
                 check(data[:at] + wrong.to_bytes(2, "big") + data[at + 2 :])
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("part", range(4))
 def test_undefined_enum_values_raise_only_openflow_errors(part: int) -> None:
     """Treat every byte as an enumeration, and replace it by values that are likely to be undefined."""

@@ -14,7 +14,6 @@ REGRESSIONS = [
 """(Target, input number, description of the bug) for each past failure."""
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("target", TARGETS)
 def test_seeded_fuzz_inputs_raise_no_exception(target: str) -> None:
     fuzz(target, 0, COUNT)

@@ -14,8 +14,6 @@ import pytest
 from pyovn.schemas.__main__ import FILES, write
 from tests.vswitch.test_daemon import our
 
-pytestmark = pytest.mark.sampled(step=2)
-
 DATA = Path(__file__).parent / "data"
 
 

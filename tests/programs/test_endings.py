@@ -50,13 +50,11 @@ def into_closed_pipe(folder, line):
         return run(folder, line, stdout=pipe, stdin=subprocess.DEVNULL)
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_every_program_ends_quietly_if_its_output_is_a_closed_pipe(folder, program):
     assert into_closed_pipe(folder, f"{program} --help") == (141, "")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -103,7 +101,6 @@ def test_option_shows_the_traceback():
     assert status == 2 and text.startswith("Traceback") and text.endswith("in fail\nTypeError: bad\n")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("line", "status"),
     [("pyovn why --nb=disk.img a b", 2), ("pyovn graph --nb=disk.img", 1), ("pyovn problems --nb=disk.img", 1),

@@ -54,7 +54,6 @@ def test_references_to_other_man_pages_become_links():
     assert '<a href="ovn-nb.5.html">ovn-nb(5)</a> and ovn-xy(9)' in text
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize("daemon", management.COMMANDS)
 def test_the_man_page_lists_exactly_the_management_commands_of_the_daemon(daemon, tmp_path):
     place = Place(tmp_path)

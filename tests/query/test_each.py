@@ -144,7 +144,6 @@ def after(held: Counter[str], gained: Iterable[str], lost: Iterable[str]) -> Cou
     return held + Counter(gained) - Counter(lost)
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("collection", [FACTS, MEETINGS, BAG])
 @settings(max_examples=150, deadline=None)
 @given(history=steps)

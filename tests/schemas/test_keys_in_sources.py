@@ -61,7 +61,6 @@ def spelled_keys(tree):
     return {key for key in used if isinstance(key, ast.Constant) and isinstance(key.value, str) and key.value[:1].isalpha()}
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("package", DAEMONS)
 def test_sources_use_declared_settings_instead_of_key_strings(package):
     files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, LEASES, DUMMY, TASK, SESSIONS})

@@ -23,7 +23,6 @@ def test_declared_schema_equals_upstreams_canonical_json(name: str) -> None:
     assert declared.to_json() == json.loads((CANONICAL / f"{name}.json").read_text())
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("name", MODULES)
 def test_every_table_and_column_has_a_description(name: str) -> None:
     module = importlib.import_module(f"pyovn.schemas.{name}")

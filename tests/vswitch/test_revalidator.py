@@ -211,7 +211,6 @@ def test_revalidation_that_takes_long_keeps_all_megaflows():
     assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("name", ["p1", "p2"])
 def test_megaflows_of_a_deleted_port_are_removed_in_slices_before_another_port_is_opened(name):
     board = board_with_megaflows(2000)

@@ -11,8 +11,6 @@ from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import Attachment
 from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote, vanish
 
-pytestmark = pytest.mark.sampled
-
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
     first, second = cni(host, "ADD", "a", dns={"nameservers": ["10.5.0.53"]}), cni(host, "ADD", "b")
@@ -116,7 +114,6 @@ WISHES = [
 ]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("env", "fields", "wanted"), WISHES)
 def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
     host.sh("ovn-nbctl set Logical_Switch net0 other_config:exclude_ips=10.5.0.100..10.5.0.200")
@@ -155,7 +152,6 @@ MTUS = [
 ]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("line", "mtu"), MTUS)
 def test_default_mtu_fits_into_the_tunnels(host, line, mtu):
     host.sh(line)
@@ -289,7 +285,6 @@ DAMAGES = [
 ]
 
 
-@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("line", "words"), DAMAGES)
 def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
     result = cni(host, "ADD")

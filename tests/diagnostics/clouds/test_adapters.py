@@ -35,7 +35,6 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         assert port.name in NEUTRON.why(f"--json {group} web1 tcp/22").text
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("zone", "question", "phrases"),
     [

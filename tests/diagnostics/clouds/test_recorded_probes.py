@@ -9,7 +9,6 @@ from tests.clouds.answers import HALF, RIGHT, WRONG, compare, probes_in
 RECORDINGS = Path(__file__).with_name("recordings")
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("cloud", sorted(path.name for path in RECORDINGS.iterdir()))
 def test_no_answer_contradicts_a_probe(cloud):
     results = [compare(RECORDINGS / cloud, probe) for probe in probes_in(RECORDINGS / cloud)]

@@ -11,7 +11,6 @@ from tests.diagnostics.why.small_network import in_lab
 FILE = "/etc/openvswitch/conf.db"
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(("blocks", "fault_count"), [(0, 1), (100, 1), (100000, 0)])
 def test_full_disk_of_a_database_is_a_fault_and_has_a_metric(blocks, fault_count):
     system = LabSystem(in_lab())

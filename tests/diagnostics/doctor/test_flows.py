@@ -10,8 +10,6 @@ from pyovn.openflow.channel import LocalChannel
 from pyovn.openflow.message import FlowStatsReply
 from tests.diagnostics.test_catalogue import lab_with, pings
 
-pytestmark = pytest.mark.sampled(step=2)
-
 OFCTL, APPCTL = "ovs-ofctl -O OpenFlow15", "ovn-appctl -t ovn-controller"
 
 

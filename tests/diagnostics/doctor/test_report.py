@@ -228,7 +228,6 @@ FAULTS = {
 }
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("name", FAULTS)
 def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(system, lab, name):
     cause, problem, fix = FAULTS[name]
@@ -355,7 +354,6 @@ def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, ends, underlay, e
     assert status == expected and words in text, text
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"])
 def test_mtu_from_dhcp_counts_only_if_the_guests_own_device_cannot_be_read(link, status):
     system = LabSystem(in_lab())
@@ -388,7 +386,6 @@ def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(s
     assert finding.fix.partition("  #")[0] == fix
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("vlan", "settings", "fix"),
     [

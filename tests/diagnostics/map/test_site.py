@@ -86,7 +86,6 @@ def test_why_endpoint_returns_a_verdict_or_asks_for_a_source_and_a_destination(s
     assert json.loads(Browser(site, 2).get("/why?from=vm1")[1]) == {"refused": "Choose a source and a destination."}
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("fields", "status"),
     [

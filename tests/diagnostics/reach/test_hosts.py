@@ -9,7 +9,6 @@ from tests.diagnostics.why.small_network import in_lab
 from tests.lab.provider import provider_network
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(("reporter", "peer"), [("node1", "node2"), ("node2", "node1")], ids=["sender", "receiver"])
 def test_bfd_report_of_a_host_without_a_session_does_not_take_the_tunnel_down(reporter, peer):
     net = provider_network()

@@ -10,7 +10,6 @@ from pyovn.cli.trace import run
 from tests.diagnostics.trace.recorded import Case, Recorded, cases
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("case", cases(), ids=lambda case: case.name)
 def test_ovn_trace_output_equals_the_recording(case: Case) -> None:
     out, err = io.StringIO(), io.StringIO()

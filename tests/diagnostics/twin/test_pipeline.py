@@ -10,8 +10,6 @@ from pyovn.schemas import sb
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 from tests.diagnostics.why.test_vlan_tenants import TUNNELED_AND_VLAN, add_external_port, set_chassis_macs
 
-pytestmark = pytest.mark.sampled(step=2)
-
 
 def serving(topology):
     lab = load(topology)

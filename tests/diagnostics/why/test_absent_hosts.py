@@ -25,7 +25,6 @@ def stopped(request):
     return net
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("question", "ping", "status", "where"),
     [
@@ -54,7 +53,6 @@ def test_never_line_is_unclear_if_the_old_flows_could_pass_the_traffic(stopped):
         assert (outcome.status, "keeps its old flows" in outcome.out) == (status, bool(status)), outcome.out
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("change", ["lrp-set-gateway-chassis r1-outside gw7", "set Logical_Router r1 options:chassis=gw7"])
 def test_gateway_that_does_not_exist_is_refused_and_no_remote_chassis_is_suggested(net, change):
     change = f"lrp-del-gateway-chassis r1-outside node1 -- {change}"

@@ -58,7 +58,7 @@ SECURED = "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2'"
 DROP = "acl-add db to-lport 1 ip drop"
 
 
-@pytest.mark.sampled(step=8)
+@pytest.mark.ci_only
 @pytest.mark.parametrize(
     ("change", "line", "result"),
     [
@@ -83,7 +83,6 @@ def test_expectation_is_reported_as_ok_failed_or_unclear_with_its_exit_status(ne
 SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-lport 2"""
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("change", "line", "shown", "if_behaved"),
     [

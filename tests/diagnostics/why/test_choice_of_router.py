@@ -14,7 +14,7 @@ from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.test_across_hosts import change
 from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
 
-pytestmark = pytest.mark.sampled(step=12)
+pytestmark = pytest.mark.ci_only
 
 PLAN = """
 hosts: 2

@@ -9,7 +9,7 @@ from tests.diagnostics.why.test_across_hosts import gate
 from tests.diagnostics.why.test_harmless_changes import ROUTED, ROUTES, SERVER, dhcp
 from tests.diagnostics.why.test_shared_addresses import port
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 BALANCER = "lb-add shop 10.0.1.100:80 10.0.2.2:80 -- ls-lb-add web shop"
 NEIGHBOR_AT_VIP = port("twin", "02:00:00:00:01:09 10.0.1.100", switch="web")

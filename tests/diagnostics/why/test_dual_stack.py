@@ -7,7 +7,7 @@ import pytest
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_across_hosts import gate
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 DUAL_STACK = """
 add Logical_Router_Port r1-web networks '"2001:db8:1::1/64"'

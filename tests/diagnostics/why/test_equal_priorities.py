@@ -7,8 +7,6 @@ import pytest
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
 
-pytestmark = pytest.mark.sampled
-
 ALLOW = "acl-add db to-lport 5 'tcp.dst == 80' allow-related"
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2"
 STALE = "--id=@nat create NAT type=dnat_and_snat external_ip=172.16.0.9 logical_ip=10.0.2.{} -- add Logical_Router r1 nat @nat"

@@ -9,7 +9,7 @@ import pytest
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
 OFFER = "-- --id=@row create DHCP_Options cidr=10.0.2.0/24 {} -- set Logical_Switch_Port b dhcpv4_options=@row"

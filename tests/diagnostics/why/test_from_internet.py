@@ -13,7 +13,7 @@ from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 DERIVED_TABLES = "Multicast_Group", "IP_Multicast", "MAC_Binding", "Logical_DP_Group", "Datapath_Binding"
 

@@ -9,8 +9,6 @@ import pytest
 
 from tests.diagnostics.why.small_network import type_in
 
-pytestmark = pytest.mark.sampled(step=2)
-
 ONLY_VM1 = (
     "acl-add db to-lport 1001 'ip4.src == 10.0.1.2 && tcp.dst == 5432' allow-related -- "
     "acl-add db to-lport 1000 'outport == \"vm2\" && ip' drop"
@@ -43,7 +41,6 @@ def test_ovn_trace_accepts_the_example_packet(net):
     assert 'output("vm2")' in net.must("node1", f"ovn-trace --minimal --ct=new {shlex.quote(packet)}")
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("words", "senders"),
     [
@@ -86,7 +83,6 @@ def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
     assert [table(net, f"{option} vm1 db")[0][1] for option in ("", "--no-hosts")] == ["vm2", "vm2 vm4"]
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("commands", "words", "message"),
     [

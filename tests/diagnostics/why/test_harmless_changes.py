@@ -77,7 +77,7 @@ CASES = {
 }
 
 
-@pytest.mark.sampled(step=16)
+@pytest.mark.ci_only
 @pytest.mark.parametrize(("setup", "commands", "status"), CASES.values(), ids=CASES)
 def test_change_of_a_port_is_refused_only_if_it_may_cut_off_the_vm(net, setup, commands, status):
     type_in(net, setup)
@@ -94,7 +94,6 @@ def test_answer_is_unknown_if_classless_routes_lack_the_default_route(net):
 LEARN = "set Logical_Switch_Port outside-physical options:localnet_learn_fdb={}".format
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("setup", "value", "status"),
     [

@@ -7,7 +7,7 @@ import pytest
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 NESTED = "lsp-add blue nested a 7 -- lsp-set-addresses nested '02:00:00:00:02:09 10.0.2.9'"
 

@@ -17,8 +17,6 @@ from pyovn.ovsdb.serving import request, watchers
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.ways import through_northd
 
-pytestmark = pytest.mark.sampled(step=2)
-
 TOPOLOGY = """
 hosts = 3
 switch = { red = { subnet = "10.0.0.0/24" } }

@@ -15,7 +15,7 @@ from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.trial import ALL_MISTAKES, apply_fixes, diagnose
 from tests.integration import needs
 
-pytestmark = [pytest.mark.long, pytest.mark.essential(step=2)]
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
 """The mistakes that every run tests with real daemons. Set PYOVN_MISTAKES=all to test all of them."""

@@ -75,7 +75,7 @@ def test_never_line_holds_for_a_target_behind_snat_or_an_acl(lab, option):
     lab.must("node1", f"echo never a b,p | pyovn check {option} -")
 
 
-@pytest.mark.sampled(step=8)
+@pytest.mark.ci_only
 @pytest.mark.parametrize(("commands", "target", "result"), CASES.values(), ids=CASES)
 def test_check_refuses_a_change_after_which_a_physical_router_may_have_a_route_to_the_target(lab, commands, target, result):
     done = lab.sh("node1", f"echo never a {target} tcp/80 | ovn-nbctl --check=- --dry-run {' '.join(commands.split())}")

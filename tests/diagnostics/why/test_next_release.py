@@ -17,7 +17,6 @@ NORTHD = "ovn-appctl -t ovn-northd"
 SSH = "ip4.src == 10.0.1.3 && ip4.dst == 10.0.2.2 && ip.ttl == 9 && tcp.flags == 2 && tcp.dst == 22"
 
 
-@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize(
     ("question", "status", "said"),
     [

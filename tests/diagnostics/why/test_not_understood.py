@@ -24,8 +24,6 @@ from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import type_in
 
-pytestmark = pytest.mark.sampled(step=2)
-
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
 DAMAGES = (
     ("match", "{} && future.field == 1"), ("match", "future({})"), ("match", "({}) && future.src == $some_set"), ("match", "{} <=> 1"),

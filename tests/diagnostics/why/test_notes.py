@@ -14,8 +14,6 @@ from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import in_lab, type_in
 
-pytestmark = pytest.mark.sampled(step=2)
-
 
 def with_tunnel(net, **columns):
     """The answer on node1, with `columns` set in the Interface row of its tunnel."""

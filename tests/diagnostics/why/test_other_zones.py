@@ -8,7 +8,7 @@ from tests.diagnostics.why.small_network import in_lab, type_in
 from tests.diagnostics.why.test_across_hosts import gate
 from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
 
-pytestmark = pytest.mark.sampled(step=16)
+pytestmark = pytest.mark.ci_only
 
 FAR = "node1# ovn-sbctl --may-exist chassis-add far geneve 192.168.0.9 -- set Chassis far other_config:is-remote=true"
 INTERCONNECTED = "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-is-interconn=true"

@@ -6,8 +6,6 @@ import pytest
 
 from tests.diagnostics.why.small_network import type_in
 
-pytestmark = pytest.mark.sampled(step=2)
-
 SECOND_UPLINK = """
 ls-add second -- lsp-add-localnet-port second second-physical physnet2 -- lrp-add r1 r1-second 02:00:00:00:04:01 198.51.100.1/24
 lsp-add-router-port second second-r1 r1-second -- lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1

@@ -21,8 +21,6 @@ from pyovn.diagnostics.reach.traffic import describe
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 
-pytestmark = pytest.mark.sampled
-
 FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
 FRAMES, CHANGES = 15, 2
 """The number of frames per sender, and of changes per network."""
@@ -76,7 +74,6 @@ def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
     assert (found["verdict"], outside) == ("changed", [("lost", "vm3 at 10.0.1.3:80"), ("gained", "vm2 at 10.0.2.2:5432")])
 
 
-@pytest.mark.sampled
 @pytest.mark.essential
 @pytest.mark.parametrize(
     ("before", "commands", "change", "sender", "target", "how"),
@@ -209,7 +206,6 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
 """Expectations for the small network. The last line fails even before any change."""
 
 
-@pytest.mark.sampled
 @pytest.mark.essential
 @pytest.mark.parametrize(
     ("commands", "said"),
@@ -241,7 +237,6 @@ GROUP = (
 )
 
 
-@pytest.mark.sampled
 @pytest.mark.essential
 @pytest.mark.parametrize(
     ("setup", "line", "commands", "said"),

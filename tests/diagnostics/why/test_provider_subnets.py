@@ -9,7 +9,7 @@ from tests.diagnostics.why.test_across_hosts import change
 from tests.diagnostics.why.test_choice_of_router import PLAN
 from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.ci_only
 
 
 @pytest.fixture

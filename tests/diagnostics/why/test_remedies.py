@@ -13,7 +13,7 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.causes.permissions import PUBLIC
 from tests.diagnostics.why.small_network import type_in
 
-pytestmark = pytest.mark.sampled(step=12)
+pytestmark = pytest.mark.ci_only
 
 
 def asked(net, question):
@@ -24,7 +24,6 @@ def connects(net, vm, address):
     return net.sh("node1" if vm == "vm1" else "node2", f"ip netns exec {vm} nc -z -w1 {address} 80").status == 0
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "mistake",
     [
@@ -68,7 +67,6 @@ def test_fix_is_tested_and_complete_in_a_large_network(net, ordinary_only):
     assert len(found["remedy"]) == 2 and found["effect"].startswith("the traffic passes in a test copy")
 
 
-@pytest.mark.sampled
 def test_command_that_would_close_working_traffic_becomes_advice(net, ordinary_only):
     type_in(net, "acl-add outside from-lport 5 'ip4.src == 172.16.0.2 && tcp.dst == 443' drop")
     found = asked(net, "internet vm2 icmp")

@@ -10,7 +10,7 @@ from pyovn.lab import load
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
 
-pytestmark = pytest.mark.sampled(step=24)
+pytestmark = pytest.mark.ci_only
 
 SEPARATE_UPLINK = """
 lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside

@@ -16,8 +16,6 @@ from pyovn.schemas import nb
 from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.why.ways import in_lab, through_northd, through_sockets
 
-pytestmark = pytest.mark.sampled
-
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
 QUESTIONS, TRAFFIC = 8, ("icmp", "tcp/80", "tcp/22", "udp/53")
 NAMED = nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancer

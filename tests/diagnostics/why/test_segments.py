@@ -7,8 +7,6 @@ import pytest
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import change
 
-pytestmark = pytest.mark.sampled
-
 PLAN = """
 hosts: 3
 switch:

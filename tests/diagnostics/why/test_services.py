@@ -14,7 +14,6 @@ def dhcp(settings, port="vm1"):
     return f"--id=@d create DHCP_Options {OPTIONS} {settings} -- set Logical_Switch_Port {port} dhcpv4_options=@d"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("commands", "service", "verdict"),
     [
@@ -46,7 +45,6 @@ def test_port_without_dhcp_gets_the_options_of_its_neighbor(net, ordinary_only):
     assert "lsp-set-dhcpv4-options vm1" in output and "the traffic passes in a test copy" in output
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("rule", "note"),
     [

@@ -8,7 +8,7 @@ from tests.diagnostics.why.small_network import in_lab, rows_of, type_in
 from tests.diagnostics.why.test_across_hosts import gate
 from tests.diagnostics.why.test_routed_addresses import statuses
 
-pytestmark = pytest.mark.sampled(step=24)
+pytestmark = pytest.mark.ci_only
 
 PORT = "Logical_Switch_Port"
 

@@ -12,8 +12,6 @@ from tests.diagnostics.why.rare_mistakes import BALANCER
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_mistakes import works
 
-pytestmark = pytest.mark.sampled(step=2)
-
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.3"
 DYNAMIC = "set Logical_Switch db other_config:subnet=10.0.2.0/24 -- lsp-set-addresses vm2 '02:00:00:00:02:02 dynamic'"
 PROVIDERS = "lsp-add-localnet-port web web-physical physnet1 -- lsp-add-localnet-port db db-physical physnet1"
@@ -50,7 +48,6 @@ WORKING = {
 }  # fmt: skip
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("commands", "question", "proof"), WORKING.values(), ids=WORKING)
 def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net, commands, question, proof):
     type_in(net, commands)
@@ -58,7 +55,6 @@ def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net,
     assert works(net, proof)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("commands", "question", "status", "said"),
     [
@@ -108,7 +104,6 @@ def test_problems_lists_ports_without_addresses(net):
 OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:00:00:00:09:02 10.0.2.2'"
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("commands", "question", "said"),
     [

@@ -89,7 +89,6 @@ def clustered(files):
         return [Path(folder, name).read_bytes() for name in "ns"]
 
 
-@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("collector", [openshift, continuous_integration, sosreports])
 def test_archive_is_read_as_it_is(collector, tmp_path, capsys):
     (tmp_path / "archive").write_bytes(collector())

@@ -68,7 +68,6 @@ def state_of(entries: list[CtEntry]) -> list[tuple[object, ...]]:
     return [(each.state, each.expires, each.replied, each.assured, each.version, copy_conversation(each.tcp)) for each in entries]
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("family", [4, 6])
 def test_tcp_header_prediction_leaves_the_same_state_as_full_tcp_tracking(family: int) -> None:
     layout, predicted = tcp_layout(14, family == 4), Counter[int]()

@@ -10,8 +10,6 @@ import pytest
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.sampled
-
 
 def session(host):
     """Connect to the management socket of br0, and read the header of its OpenFlow hello message."""

@@ -11,7 +11,7 @@ from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
 from pyovn.vswitch.datapath.python import forward
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
-pytestmark = [pytest.mark.long, pytest.mark.essential(step=3)]
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 PORTS = ("p1", "p2", "p3")
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.1.1")
@@ -66,6 +66,7 @@ def random_frame(random: Random) -> bytes:
     return frame if random.random() < 0.8 else frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
 
 
+@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("seed", range(60))
 def test_exact_match_cache_gives_the_same_frames_and_counters_as_the_megaflows(seed):
     random = Random(seed)
@@ -107,6 +108,7 @@ class PatternRecorder:
         return is_forwarded
 
 
+@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("seed", range(30))
 def test_cache_entries_copied_from_another_connection_give_the_same_result_as_megaflows(seed):
     """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full table."""
@@ -163,6 +165,7 @@ TRANSLATIONS = (
 )  # fmt: skip
 
 
+@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("nat", TRANSLATIONS)
 @pytest.mark.parametrize("seed", range(3))
 def test_cache_entries_copied_from_another_connection_give_the_same_result_with_nat(nat, seed):

@@ -16,7 +16,7 @@ from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, t
 from tests.vswitch.conntrack import frames
 from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
 
-pytestmark = [pytest.mark.long, pytest.mark.essential(step=3)]
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
 FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)
@@ -79,6 +79,7 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
     return sorted((each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found)
 
 
+@pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("seed", range(60))
 def test_exact_match_cache_gives_the_same_frames_and_conntrack_entries_as_the_megaflows(seed):
     random = Random(seed)

@@ -18,7 +18,6 @@ TALKS = {
 }  # fmt: skip
 
 
-@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("protocol", TALKS)
 @pytest.mark.parametrize("family", [4, 6])
 def test_flipping_any_bit_of_a_cached_packet_gives_the_same_result_as_without_the_cache(family, protocol):
