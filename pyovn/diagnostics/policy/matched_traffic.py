@@ -4,22 +4,19 @@ admit too much, but never too little.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.network.addresses import PROTOCOLS
 from pyovn.diagnostics.network.balancers import vips_of
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.reach.conjuncts import conjuncts
-from pyovn.diagnostics.reach.space import LAST, Box, numbers
+from pyovn.diagnostics.reach.match_terms import DESTINATION_PORT, Term, has_transport
+from pyovn.diagnostics.reach.space import Box, numbers
 from pyovn.diagnostics.reach.traffic import ALL, ANY_PORT, CLIENT_PORTS, with_ports
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas import nb
 
 EVERY_PORT = -1
-_OF_PROTOCOL = re.compile(r"\(*(tcp|udp|sctp)(?:\.(?:src|dst) *[=<>]=? *[\w{}, ]+)?\)*")
-_OF_PORTS = re.compile(r"(?:tcp|udp|sctp)\.dst *(==|<=|>=) *\{?((?:[1-9]\d{0,4}\b[, ]*)+)\}?")
 
 
 class MatchedTraffic:
@@ -31,15 +28,16 @@ class MatchedTraffic:
         """The destination ports of each protocol, as the flows see them."""
         self.is_all = False
 
-    def add(self, match: str = "1") -> None:
-        """Add the packets that can meet a match."""
-        parts = conjuncts(match)
-        protocol = next((found[1] for found in map(_OF_PROTOCOL.fullmatch, parts) if found), None)
-        if protocol is None:
+    def add(self, term: Term) -> None:
+        """Add the packets that can meet a term of a match."""
+        if not has_transport(term):
             self.is_all = True
-        else:
-            ports = EVERY_PORT if any(map(_has_port_ranges, self._networks)) else _destination_ports(parts)
-            self._ports[PROTOCOLS[protocol]] = self._ports.get(PROTOCOLS[protocol], 0) | ports
+            return
+        ports = EVERY_PORT
+        if DESTINATION_PORT in term and not self._port_range_types() - {"snat"}:
+            ports = numbers(term[DESTINATION_PORT].ranges())
+        for protocol in filter(term["ip.proto"].has, PROTOCOLS.values()):
+            self._ports[protocol] = self._ports.get(protocol, 0) | ports
 
     @property
     def limits_ports(self) -> bool:
@@ -56,6 +54,9 @@ class MatchedTraffic:
 
     def replies(self) -> tuple[Box, ...]:
         """The connections whose replies can match, because their clients have these ports."""
+        if self._port_range_types():
+            # A reply may be addressed to the port that SNAT has given to its client.
+            return self.protocols()
         return tuple(with_ports(number, sources=own & CLIENT_PORTS) for number, own in self._ports.items() if own & CLIENT_PORTS)
 
     def forged_ports(self) -> int:
@@ -66,6 +67,9 @@ class MatchedTraffic:
         # Flows see the port 0 in all fragments.
         return self._leading_to(ports) if self.limits_ports and not ports & 1 else EVERY_PORT
 
+    def _port_range_types(self) -> set[str]:
+        return {kind for network in self._networks for kind in _types_with_port_ranges(network)}
+
     def _leading_to(self, ports: int) -> int:
         """These ports, and all that load balancers translate to them in any number of steps."""
         pairs = {pair for network in self._networks for pair in _translated_ports(network)}
@@ -74,19 +78,10 @@ class MatchedTraffic:
         return ports
 
 
-def _destination_ports(parts: list[str]) -> int:
-    ports = EVERY_PORT
-    for found in filter(None, map(_OF_PORTS.fullmatch, parts)):
-        values = [int(word) for word in found[2].replace(",", " ").split()]
-        ranges = {"==": [(value, value) for value in values], "<=": [(0, max(values))], ">=": [(min(values), LAST)]}
-        ports &= numbers(ranges[found[1]])
-    return ports
-
-
 @remembered
-def _has_port_ranges(network: ReadNetwork) -> bool:
-    """Whether some NAT rule changes L4 ports."""
-    return any(row.external_port_range for row in network.northbound.where(nb.NAT))
+def _types_with_port_ranges(network: ReadNetwork) -> set[str]:
+    """The types of the NAT rules that change L4 ports. Of a request, `snat` changes only the source port."""
+    return {row.type for row in network.northbound.where(nb.NAT, columns="type external_port_range") if row.external_port_range}
 
 
 def _translated_ports(network: ReadNetwork) -> Iterator[tuple[int, int]]:

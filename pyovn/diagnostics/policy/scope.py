@@ -1,17 +1,15 @@
 """Finds the pairs of endpoints whose packets can match a changed flow, without following any packet.
 
-Each condition of a flow limits the two ends of a matching packet: its ports, its addresses, and the tenant that has the flow. A tenant is
-a set of datapaths that are linked without a provider switch. Every limit may admit too many pairs, but never too few.
+Each term of a flow's match limits the two ends of a matching packet: by its ports, its addresses, and the tenant that has
+the flow. A tenant is a set of datapaths that are linked without a provider switch. Every limit may admit too many pairs, but never
+too few.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from functools import cached_property
-from ipaddress import ip_network
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.endpoints.groups import EndSet
@@ -24,10 +22,11 @@ from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.policy.behind_snat import Border, border_of
 from pyovn.diagnostics.policy.exposure import secured_addresses
 from pyovn.diagnostics.policy.matched_traffic import MatchedTraffic
 from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, translated_from, watch_of
-from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.match_terms import ACL_HINT, Term, families_of, has_transport, terms_of
 from pyovn.diagnostics.reach.space import TARGET, Box, members, spread, tidy
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import LoadBalancerOptions, RouterOptions, SwitchPortOptions
@@ -42,12 +41,9 @@ ALL_PAIRS: Pairs = [(EVERYBODY, EVERYBODY)]
 MAX_TENANTS = 32
 """A change of more tenants than this is not worth limiting."""
 
-_PORT = re.compile(r'(in|out)port == (?:"([^"\\]+)"|@([\w.]+))')
-_ADDRESSES = re.compile(r"(ip[46]\.src|ip[46]\.dst|arp\.tpa|nd\.target) == \{?([$\w.:/, ]+)\}?")
-_TRANSPORT, _IPV4, _IPV6 = (re.compile(rf"({names})(\.\w+ *[=<>]=? *[$\w.:/, {{}}]+)?") for names in ("tcp|udp|sctp", "ip4|icmp4", "ip6"))
-"""These match the conditions that only packets of some protocols meet."""
-_ACL_HINT = re.compile(r"reg0\[(7|8|9|10)\] == 1")
-"""Matches the condition that ovn-northd adds to the ACLs of a switch with connection tracking."""
+_IP_FIELDS = {"ip4.src": False, "ip4.dst": False, "ip6.src": True, "ip6.dst": True}
+_RESOLVED_FIELDS = {"arp.tpa": False, "nd.target": True}
+"""The fields that hold IP addresses, each with whether these are IPv6."""
 _WITHOUT_OWNER = {
     False: MULTICAST[False] | exactly([0]),
     True: MULTICAST[True] | subnets(map(parse_address, ("::", "fe80::/10")), ipv6=True),
@@ -55,8 +51,12 @@ _WITHOUT_OWNER = {
 """The addresses that any machine may use."""
 
 
+def _swapped(pairs: Pairs) -> Pairs:
+    return [(second, first) for first, second in pairs]
+
+
 def both_ways(pairs: Pairs) -> Pairs:
-    return [*pairs, *((second, first) for first, second in pairs)]
+    return [*pairs, *_swapped(pairs)]
 
 
 def _common(some: Pairs, others: Pairs) -> Pairs:
@@ -64,14 +64,37 @@ def _common(some: Pairs, others: Pairs) -> Pairs:
     return [box for box in found if all(box)]
 
 
+def _owned_addresses(term: Term, field: str, ipv6: bool) -> RangeSet | None:
+    """The addresses to which a term limits a field. None if they include some that anyone may use."""
+    addresses: RangeSet | None = term.get(field)
+    return None if addresses is None or addresses & _WITHOUT_OWNER[ipv6] else addresses
+
+
 def _parsed(texts: Iterable[str], ipv6: bool) -> RangeSet:
     """The addresses in some texts, without their prefixes."""
     return subnets((parse_address(word.partition("/")[0]) for text in texts for word in text.split()), ipv6=ipv6)
 
 
+def _bits(ends: int) -> list[int]:
+    return [1 << number for number in members(ends)]
+
+
 def _is_plain(end: End) -> bool:
     """Whether an endpoint is a VM or a host's service at its own port, unlike a virtual port."""
     return end.port is not None and end.port.kind in ("", "localport") and end.port.name == end.key
+
+
+class _SnatTenant(NamedTuple):
+    """A router with its own switches, which other tenants see only as its NAT addresses of one family."""
+
+    border: Border
+    vms: int
+    reachable: int
+    """The targets for which a packet from another tenant can count once it has passed the router."""
+    translated: int
+    """The VMs whose own addresses are replaced in all packets that leave."""
+    is_simple: bool
+    """Whether each packet that the router delivers goes to the VM that has its destination address."""
 
 
 class Scope:
@@ -115,14 +138,13 @@ class Scope:
 
     def add(self, pairs: Pairs, headers: Mapping[bool, Headers] = _ANY_HEADERS) -> None:
         """Add the ends of packets of any protocol, which may be requests or replies."""
-        self.traffic.add()
-        self._add(pairs, pairs, headers)
+        self.traffic.add({})
+        self._add(pairs, _swapped(pairs), pairs, headers)
 
-    def _add(self, pairs: Pairs, forged: Pairs, headers: Mapping[bool, Headers], *, with_replies: bool = True) -> None:
-        """`headers` has the families of the packets, with the addresses as sent."""
-        self._requests = tidy(list({*self._requests, *pairs}))
-        if with_replies:
-            self._replies = tidy(list({*self._replies, *((second, first) for first, second in pairs)}))
+    def _add(self, requests: Pairs, replies: Pairs, forged: Pairs, headers: Mapping[bool, Headers]) -> None:
+        """Add the senders and targets of connections. `headers` has the families of the packets, with the addresses as sent."""
+        self._requests = tidy(list({*self._requests, *requests}))
+        self._replies = tidy(list({*self._replies, *replies}))
         self.forged = tidy(list({*self.forged, *forged}))
         for ipv6, (sources, destinations) in headers.items():
             self.sources[ipv6] |= sources
@@ -146,23 +168,29 @@ class Scope:
 
     def add_flow(self, is_gained: bool, datapath: str, stage: str, match: str) -> None:
         """Add the pairs whose packets can match a flow."""
-        side = self._sides[is_gained]
         if self._is_everything:
             return
-        ordinary, forged = side.matching(datapath, match, is_forged=False), side.matching(datapath, match, is_forged=True)
-        parts = conjuncts(match)
+        side = self._sides[is_gained]
+        for term in side.terms(datapath, match):
+            self._add_term(side, datapath, stage, term)
+
+    def _add_term(self, side: _Side, datapath: str, stage: str, term: Term) -> None:
+        ordinary = side.matching(datapath, term, is_forged=False)
+        forged = side.matching(datapath, term, is_forged=True)
         if not ordinary and not forged:
             return
-        self.traffic.add(match)
-        with_replies = side.sees_replies(datapath, stage, match)
-        if any(map(_IPV4.fullmatch, parts)):
-            self._add(ordinary, forged, {False: side.headers(parts, ipv6=False)}, with_replies=with_replies)
-        elif any(map(_TRANSPORT.fullmatch, parts)):
-            families = (True,) if any(map(_IPV6.fullmatch, parts)) else (False, True)
-            self._add(ordinary, forged, {ipv6: side.headers(parts, ipv6=ipv6) for ipv6 in families}, with_replies=with_replies)
+        self.traffic.add(term)
+        families = families_of(term)
+        if families:
+            replies = _swapped(ordinary) if side.sees_replies(datapath, stage, term) else []
+            headers = {ipv6: side.headers(term, ipv6=ipv6) for ipv6 in families}
         else:
             # The flow may match ARP or ND. Their answers travel towards the sender, and a next hop may be of the other family.
-            self._add(ordinary, both_ways(forged), _ANY_HEADERS)
+            replies = _swapped(ordinary)
+            forged = both_ways(forged)
+            headers = _ANY_HEADERS
+        possible = side.connections_through(datapath, families)
+        self._add(_common(ordinary, possible), _common(replies, possible), _common(forged, possible), headers)
 
 
 class _Side:
@@ -176,6 +204,7 @@ class _Side:
         self._members: dict[frozenset[str], int] = {}
         self._spans: dict[bool, dict[int, RangeSet]] = {}
         self._rewritten: dict[bool, dict[str, RangeSet]] = {}
+        self._snat_tenants: dict[bool, dict[str, _SnatTenant]] = {}
         portless = {bit: end for bit, end in self._ends.items() if end.port is None}
         self._portless = {ipv6: {bit: _parsed(end.addresses, ipv6) for bit, end in portless.items()} for ipv6 in (False, True)}
         self._internet = 1 << numbers[INTERNET.key]
@@ -184,63 +213,63 @@ class _Side:
             if end.port:
                 self._on_switch[end.port.datapath] = self._on_switch.get(end.port.datapath, 0) | bit
 
-    def matching(self, datapath: str, match: str, *, is_forged: bool) -> Pairs:
-        """The ends of the packets that can match a flow."""
+    def terms(self, datapath: str, match: str) -> list[Term]:
+        return terms_of(self._network, datapath, match)
+
+    def matching(self, datapath: str, term: Term, *, is_forged: bool) -> Pairs:
+        """The ends of the packets that can meet a term of a flow's match."""
         if diverts(self._network):
             return ALL_PAIRS
-        parts, is_router = conjuncts(match), self._network.datapath(datapath).is_router
-        has_transport, pairs = any(map(_TRANSPORT.fullmatch, parts)), ALL_PAIRS
-        for port in filter(None, map(_PORT.fullmatch, parts)):
-            ends = EVERYBODY if is_router else self._at_ports(datapath, port[2], port[3])
-            pairs = _common(pairs, [(ends, EVERYBODY) if port[1] == "in" else (EVERYBODY, ends)])
+        is_router = self._network.datapath(datapath).is_router
+        pairs = ALL_PAIRS
+        if "inport" in term and not is_router:
+            pairs = _common(pairs, [(self._at_ports(datapath, term["inport"]), EVERYBODY)])
+        if "outport" in term and not is_router:
+            pairs = _common(pairs, [(EVERYBODY, self._at_ports(datapath, term["outport"]))])
         if not pairs:
             return []
         if pairs == ALL_PAIRS:
             pairs = self.through(datapath)
-        for part in parts:
-            if (found := _ADDRESSES.fullmatch(part)) and found[1] in ("arp.tpa", "nd.target"):
-                pairs = _common(pairs, self._resolving(found[2], found[1] == "nd.target"))
+        for field, ipv6 in _RESOLVED_FIELDS.items():
+            if addresses := _owned_addresses(term, field, ipv6):
+                pairs = _common(pairs, self._resolving(addresses, ipv6))
+        for field, ipv6 in _IP_FIELDS.items():
             # On a switch, a flow for IPv6 addresses may also match ND, and a forged frame can reach a port with any destination.
-            elif found and (is_router or has_transport or found[1][2] == "4") and (is_router or not is_forged or found[1][4:] == "src"):
-                pairs = _common(pairs, self._with_addresses(found[1], found[2], is_forged=is_forged))
+            may_be_nd = ipv6 and not has_transport(term)
+            is_free = is_forged and field.endswith("dst")
+            addresses = _owned_addresses(term, field, ipv6)
+            if addresses and (is_router or not (may_be_nd or is_free)):
+                pairs = _common(pairs, self._with_addresses(datapath, field, addresses, is_forged=is_forged))
         return pairs
 
     # Ports
 
-    def sees_replies(self, switch: str, stage: str, match: str) -> bool:
+    def sees_replies(self, switch: str, stage: str, term: Term) -> bool:
         """Whether the replies of ordinary connections may reach a flow. No ACL sees them at a port whose connections are tracked."""
-        parts, direction = conjuncts(match), "in" if stage.startswith("ls_in_") else "out"
-        if "_acl_" not in stage or not any(map(_ACL_HINT.fullmatch, parts)) or diverts(self._network):
+        if "_acl_" not in stage or ACL_HINT not in term or diverts(self._network):
             return True
-        ports = (port for port in map(_PORT.fullmatch, parts) if port and port[1] == direction)
-        return not any(self._is_tracked(switch, port[2], port[3]) for port in ports)
+        names = term.get("inport" if stage.startswith("ls_in_") else "outport")
+        return names is None or not self._are_tracked(switch, names)
 
-    def _is_tracked(self, switch: str, name: str | None, group: str | None) -> bool:
-        """Whether a port, or each member of a group, is a VM's port to which no stateless ACL applies."""
-        names = self._named_ports(switch, name, group)
+    def _are_tracked(self, switch: str, names: frozenset[str]) -> bool:
+        """Whether these are VMs' ports to which no stateless ACL applies."""
         for match in self._stateless_matches:
-            ports = filter(None, map(_PORT.fullmatch, conjuncts(match)))
-            if not any(names.isdisjoint(self._named_ports(switch, port[2], port[3])) for port in ports):
-                return False
-        return self._has_only_vms(switch, name, group)
+            for term in self.terms(switch, match):
+                if not any(names.isdisjoint(term[field]) for field in ("inport", "outport") if field in term):
+                    return False
+        return self._are_vms(names)
 
     @cached_property
     def _stateless_matches(self) -> set[str]:
         return {row.match for row in self._network.northbound.where(nb.ACL) if row.action == "allow-stateless"}
 
-    def _named_ports(self, switch: str, name: str | None, group: str | None) -> set[str]:
+    def _are_vms(self, names: frozenset[str]) -> bool:
+        return all(port and port.kind in ("", "virtual") for port in map(self._network.port, names))
+
+    def _at_ports(self, switch: str, names: frozenset[str]) -> int:
+        """The endpoints that send or receive by some ports of a switch."""
         network = self._network
-        rows = network.southbound.where(sb.PortGroup, "name", f"{network.datapath(switch).key}_{group}") if group else []
-        return {name} if name else {member for row in rows for member in row.ports}
-
-    def _has_only_vms(self, switch: str, name: str | None, group: str | None) -> bool:
-        ports = map(self._network.port, self._named_ports(switch, name, group))
-        return all(port and port.kind in ("", "virtual") for port in ports)
-
-    def _at_ports(self, switch: str, name: str | None, group: str | None) -> int:
-        """The endpoints that send or receive by a port of a switch, or by the members of a port group."""
-        network, names = self._network, self._named_ports(switch, name, group)
-        if not self._has_only_vms(switch, name, group):
+        if not self._are_vms(names):
             return EVERYBODY
         if not any(port and port.datapath == switch for port in map(network.port, names)):
             return 0
@@ -258,49 +287,37 @@ class _Side:
 
     # Addresses
 
-    def _addresses(self, text: str, ipv6: bool) -> RangeSet | None:
-        """The addresses of a constant in a match. None if it is not understood, or includes addresses that anyone may use."""
-        words: list[str] = []
-        for word in text.replace(",", " ").split():
-            row = self._network.southbound.named(sb.AddressSet, word[1:]) if word.startswith("$") else None
-            words += row.addresses if row else [word]
-        with suppress(ValueError):
-            prefixes = [ip_network(word) for word in words]
-            found = RangeSet.of((int(each[0]), int(each[-1])) for each in prefixes)
-            if all((each.version == 6) == ipv6 for each in prefixes) and not found & _WITHOUT_OWNER[ipv6]:
-                return found
-        return None
-
-    def _with_addresses(self, field: str, text: str, *, is_forged: bool) -> Pairs:
-        ipv6 = field[2] == "6"
-        if (addresses := self._addresses(text, ipv6)) is None:
-            return ALL_PAIRS
-        ends = self._having(leading_to(self._network, addresses, None, ipv6=ipv6), ipv6) | self._nodes
+    def _with_addresses(self, datapath: str, field: str, addresses: RangeSet, *, is_forged: bool) -> Pairs:
+        """The ends of the packets that have one of these addresses in a field when they are on a datapath."""
+        ipv6 = _IP_FIELDS[field]
+        ends = self._having(leading_to(self._network, addresses, None, ipv6=ipv6), ipv6)
+        if field.endswith("src"):
+            ends &= ~self._translated_for(datapath, addresses, ipv6)
+        ends |= self._nodes
         pairs = [(EVERYBODY, ends)] if field.endswith("dst") else [(ends | (self._forgers if is_forged else 0), EVERYBODY)]
         if is_forged and field.endswith("dst"):
             # A forged packet counts for the port that gets it, which may be a next hop or a backend.
             pairs = [(EVERYBODY, ends | self._having(next_hops(self._network, ipv6), ipv6) | self._with_unknown_addresses)]
-        for datapath, own in self._rewrites(ipv6).items():
+        for translator, own in self._rewrites(ipv6).items():
             if own & addresses:
-                pairs += both_ways(self.through(datapath))
+                pairs += both_ways(self.through(translator))
         return pairs
 
-    def headers(self, parts: list[str], *, ipv6: bool) -> Headers:
-        """The addresses with which the requests that meet some conditions have been sent."""
-        sources, destinations = _ANY_HEADERS[ipv6]
-        for found in filter(None, map(_ADDRESSES.fullmatch, parts)):
-            addresses = self._addresses(found[2], ipv6) if found[1].startswith("ip6" if ipv6 else "ip4") else None
-            if addresses and found[1].endswith("dst"):
-                destinations = leading_to(self._network, addresses, None, ipv6=ipv6)
-            elif addresses and not any(addresses & own for own in self._rewrites(ipv6).values()):
-                sources = addresses
-        return sources, destinations
+    def headers(self, term: Term, *, ipv6: bool) -> Headers:
+        """The addresses with which the requests that meet a term have been sent."""
+        family = "ip6" if ipv6 else "ip4"
+        sources = _owned_addresses(term, f"{family}.src", ipv6)
+        if sources is None or any(sources & own for own in self._rewrites(ipv6).values()):
+            sources = ANY_ADDRESS[ipv6]
+        destinations = _owned_addresses(term, f"{family}.dst", ipv6)
+        if destinations is None:
+            return sources, ANY_ADDRESS[ipv6]
+        return sources, leading_to(self._network, destinations, None, ipv6=ipv6)
 
-    def _resolving(self, text: str, ipv6: bool) -> Pairs:
+    def _resolving(self, addresses: RangeSet, ipv6: bool) -> Pairs:
         """The ends of the packets for which a machine or router may ask for a VIP or NAT address."""
-        addresses = self._addresses(text, ipv6)
-        owners = [datapath for datapath, own in self._rewrites(ipv6).items() if addresses and own & addresses]
-        if addresses is None or addresses - union(self._rewrites(ipv6).values()) or addresses & next_hops(self._network, ipv6):
+        owners = [datapath for datapath, own in self._rewrites(ipv6).items() if own & addresses]
+        if addresses - union(self._rewrites(ipv6).values()) or addresses & next_hops(self._network, ipv6):
             return ALL_PAIRS
         ends = self._having(leading_to(self._network, addresses, None, ipv6=ipv6), ipv6)
         return both_ways([(EVERYBODY, ends), *(box for datapath in owners for box in self.through(datapath))])
@@ -383,13 +400,13 @@ class _Side:
     # Tenants
 
     @cached_property
-    def providers(self) -> set[str]:
+    def providers(self) -> frozenset[str]:
         """The switches that have a physical network, and those that are linked to them without a router."""
         switches = list(physical_ports(self._network))
         for switch in switches:
             linked = links(self._network).get(switch, ())
             switches += (other for other in linked if other not in switches and not self._network.datapath(other).is_router)
-        return set(switches)
+        return frozenset(switches)
 
     @cached_property
     def outside(self) -> int:
@@ -417,6 +434,118 @@ class _Side:
                 found |= self._having(leading_to(self._network, union(own), None, ipv6=ipv6), ipv6)
             self._members[tenant] = found
         return self._members[tenant]
+
+    # Tenants behind SNAT
+
+    def connections_through(self, datapath: str, families: tuple[bool, ...]) -> Pairs:
+        """The senders and targets of the connections whose packets can pass a datapath. Without `families`, ARP and ND count too."""
+        is_router = self._network.datapath(datapath).is_router
+        if is_router and not families:
+            return ALL_PAIRS
+        pairs: Pairs = []
+        for ipv6 in families or (False, True):
+            tenant = self._behind_snat(ipv6).get(datapath)
+            if tenant is None:
+                return ALL_PAIRS
+            entrances = tenant.border.own if is_router else tenant.border.floating
+            inward = tenant.reachable
+            if entrances:
+                inward |= self._having(leading_to(self._network, entrances, None, ipv6=ipv6), ipv6)
+            if inward:
+                pairs.append((EVERYBODY, inward))
+            pairs.append((self.outside | self._parents, EVERYBODY))
+            pairs.append((tenant.vms, ~self._unreachable_from(tenant, ipv6)))
+        return pairs
+
+    def _unreachable_from(self, tenant: _SnatTenant, ipv6: bool) -> int:
+        """The VMs of other tenants that no packet from a tenant can reach, not even with the help of a VM that forwards it."""
+        if not tenant.is_simple or self._provider_has_forwarders:
+            return 0
+        return self._unreachable[ipv6] & ~tenant.vms
+
+    @cached_property
+    def _unreachable(self) -> dict[bool, int]:
+        found = {False: 0, True: 0}
+        for ipv6 in found:
+            for tenant in self._behind_snat(ipv6).values():
+                found[ipv6] |= tenant.vms & ~tenant.reachable & ~self._parents
+        return found
+
+    @cached_property
+    def _provider_has_forwarders(self) -> bool:
+        """Whether a VM on a provider switch may get packets for addresses that it does not have."""
+        vms = self._on_switches(self.providers)
+        next_hop_vms = (self._having(next_hops(self._network, ipv6), ipv6) & vms for ipv6 in (False, True))
+        return any(next_hop_vms) or not self._are_simple(vms)
+
+    def _translated_for(self, datapath: str, addresses: RangeSet, ipv6: bool) -> int:
+        """The endpoints of other tenants whose packets have none of these source addresses on a datapath, unless NAT writes it."""
+        tenants = self._behind_snat(ipv6)
+        if not tenants or datapath not in self._rows:
+            return 0
+        near = frozenset([datapath]) if datapath in self.providers else self._tenant(datapath)
+        others = {router: tenants[router] for router in self._idle_routers - near if router in tenants}
+        found = 0
+        for tenant in others.values():
+            found |= tenant.translated
+        # A floating IP replies with its own address, unless a datapath of another kind translates the same one.
+        floating = union(tenant.border.floating for tenant in others.values() if tenant.translated == tenant.vms)
+        shared = union(own for each, own in self._rewrites(ipv6).items() if each not in others)
+        hiding = floating - shared - addresses
+        return found | sum(bit for bit, span in self._portless[ipv6].items() if span and not span - hiding)
+
+    def _behind_snat(self, ipv6: bool) -> dict[str, _SnatTenant]:
+        """The tenant of each router and switch that is behind SNAT."""
+        if ipv6 in self._snat_tenants:
+            return self._snat_tenants[ipv6]
+        found = self._snat_tenants[ipv6] = {}
+        if not self._has_plain_routing or diverts(self._network):
+            return found
+        if any(provider not in self._rows or self._balancers(provider) for provider in self.providers):
+            return found
+        for router in self._idle_routers:
+            if border := border_of(self._network, router, self.providers, ipv6=ipv6):
+                switches = links(self._network)[router] - self.providers
+                tenant = self._snat_tenant(border, self._on_switches(switches), ipv6)
+                found |= dict.fromkeys((router, *switches), tenant)
+        return found
+
+    def _snat_tenant(self, border: Border, vms: int, ipv6: bool) -> _SnatTenant:
+        spans = self._spans_of(ipv6)
+        is_simple = self._are_simple(vms)
+        reachable = 0 if is_simple or not border.exposed else EVERYBODY
+        translated = 0
+        for bit in _bits(vms):
+            span = spans.get(bit, NOTHING)
+            if span & border.exposed:
+                reachable |= bit
+            if not span - border.replaced and _is_plain(self._ends[bit]):
+                translated |= bit
+        return _SnatTenant(border, vms, reachable, translated, is_simple)
+
+    def _are_simple(self, vms: int) -> bool:
+        """Whether the VMs of some switches get only the frames for their own addresses."""
+        seen: set[int] = set()
+        for bit in _bits(vms):
+            end = self._ends[bit]
+            if end.port is None or not _is_plain(end) or bit & self._parents or "unknown" in end.port.addresses or not end.addresses:
+                return False
+            macs = {mac_in((entry,)) for entry in end.port.addresses}
+            if macs & seen or any(address not in end.addresses for mac in macs for address in self._bindings.get(mac, ())):
+                return False
+            seen |= macs
+        return True
+
+    @cached_property
+    def _parents(self) -> int:
+        """The VMs that also send and receive by the ports of containers, which may be on any switch."""
+        parents = children(self._network)
+        return sum(bit for bit, end in self._ends.items() if end.key in parents) if parents else 0
+
+    def _on_switches(self, switches: Iterable[str]) -> int:
+        return sum(self._on_switch.get(each, 0) for each in switches)
+
+    # Routers that forged packets need not enter
 
     def bystanders(self, ends: EndSet) -> frozenset[str]:
         """The routers of the tenants that have none of the endpoints and no part in the change, and translate only to their own subnets.

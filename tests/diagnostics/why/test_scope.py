@@ -127,6 +127,109 @@ def tenants(count):
     return northbound
 
 
+SNAT = "lr-nat-add r{at} snat 172.16.{at}.1 10.0.0.0/24"
+FLOATING_IP = "lr-nat-add r{at} dnat_and_snat 172.16.{at}.2 10.0.0.3"
+TENANT_KINDS = {
+    "SNAT": [SNAT],
+    "floating IP": [SNAT, FLOATING_IP],
+    "only a floating IP": [FLOATING_IP],
+    "no NAT": [],
+    "no port security": [SNAT, "lsp-set-port-security vm{at}-2"],
+    "unknown addresses": [SNAT, FLOATING_IP, "lsp-set-port-security vm{at}-2", "add Logical_Switch_Port vm{at}-2 addresses unknown"],
+    "load balancer": [SNAT, "lb-add lb{at} 172.16.{at}.5:80 10.0.0.2:8080", "lr-lb-add r{at} lb{at}"],
+    "exempted addresses": [
+        "--id=@set create Address_Set name=near{at} addresses=172.16.0.0/16"
+        " -- --id=@nat create NAT type=snat external_ip=172.16.{at}.1 logical_ip=10.0.0.0/24 exempted_ext_ips=@set"
+        " -- add Logical_Router r{at} nat @nat"
+    ],
+}
+
+
+def same_subnet(kinds):
+    """A tenant of each of these kinds, all with the VMs 10.0.0.2 and 10.0.0.3, on one provider network. Only SSH may come in."""
+    northbound = Northbound("ls-add public -- lsp-add-localnet-port public uplink physnet")
+    for at, kind in enumerate(kinds, 1):
+        northbound.add(
+            f"lr-add r{at} -- ls-add s{at} -- lrp-add r{at} in{at} 02:00:00:01:{at:02x}:01 10.0.0.1/24",
+            f"lsp-add-router-port s{at} s{at}-r in{at} -- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
+            f"lsp-add-router-port public public-r{at} gw{at} -- lrp-set-gateway-chassis gw{at} h1",
+            f"lr-route-add r{at} 0.0.0.0/0 172.16.0.1",
+            f"acl-add s{at} to-lport 1 ip drop -- acl-add s{at} from-lport 1 ip allow-related",
+            f"acl-add s{at} to-lport 2 'tcp.dst == 22' allow-related",
+        )
+        for vm in (2, 3):
+            name = f"vm{at}-{vm}"
+            address = f"'02:00:00:03:{at:02x}:0{vm} 10.0.0.{vm}'"
+            northbound.add(f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}")
+        for command in TENANT_KINDS[kind]:
+            northbound.add(command.format(at=at))
+    return northbound
+
+
+def random_rule(random):
+    """An ACL or routing policy for the first tenant of `same_subnet`."""
+    address = random.choice(("10.0.0.2", "10.0.0.3", "10.0.0.0/24", "172.16.1.2", "172.16.2.1", "172.16.2.2", "{10.0.0.2, 172.16.3.1}"))
+    limit = f"ip4.{random.choice(('src', 'src', 'dst'))} == {address}"
+    traffic = random.choice(("tcp.dst == 22", "tcp.dst == 23", "20 < tcp.dst < 30", "(udp.dst == 53 || tcp.dst == 80)", "icmp4", "ip4"))
+    forms = [f"{limit} && {traffic}", traffic, f"({limit} || ip6.src == fd00::2) && {traffic}", f"!({limit}) && {traffic}"]
+    condition = random.choice(forms)
+    action = random.choice(("drop", "allow-related"))
+    vm = f"vm1-{random.choice((2, 3))}"
+    rules = [
+        f"""acl-add s1 to-lport 3 'outport == "{vm}" && {condition}' {action}""",
+        f"""acl-add s1 from-lport 3 'inport == "{vm}" && {condition}' drop""",
+        f"acl-add s1 to-lport 3 '{condition}' {action}",
+        f"lr-policy-add r1 3 '{condition}' drop",
+    ]
+    return random.choice(rules)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(CHANGES * int(FIRST), CHANGES * int(END)))
+def test_random_rule_among_tenants_with_the_same_subnet_has_the_same_effects_as_among_all_pairs(seed):
+    random = Random(seed)
+    kinds = [random.choice(("SNAT", "floating IP", *TENANT_KINDS)) for _ in range(3)]
+    command = random_rule(random)
+    assert_same_as_for_all_pairs(changed(same_subnet(kinds), command), (kinds, command))
+
+
+SOURCE_RULES = [
+    """to-lport 3 'outport == "vm1-3" && ip4.src == 10.0.0.2 && tcp.dst == 23' allow-related""",
+    """to-lport 3 'outport == "vm1-3" && (ip4.src == 10.0.0.2 || ip6.src == fd00::2) && tcp.dst == 23' allow-related""",
+    """to-lport 3 'outport == "vm1-3" && ip4.src == 10.0.0.0/24' allow-related""",
+]
+RULES_WITHOUT_SOURCE = [
+    """to-lport 3 'outport == "vm1-2" && ip4 && tcp.dst == 23' allow-related""",
+    """to-lport 3 'outport == "vm1-2"' drop""",
+]
+OTHER_RULES = [
+    """to-lport 3 'outport == "vm1-3" && tcp.dst == 23' allow-related""",
+    """to-lport 3 'outport == "vm1-3" && ip4.src == 172.16.2.1' allow-related""",
+    """from-lport 3 'inport == "vm1-2" && ip4' drop""",
+]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("rule", [*SOURCE_RULES, *RULES_WITHOUT_SOURCE, *OTHER_RULES])
+def test_rule_among_tenants_with_the_same_subnet_has_the_same_effects_as_among_all_pairs(rule):
+    command = f"acl-add s1 {rule}"
+    assert assert_same_as_for_all_pairs(changed(same_subnet(["floating IP", "floating IP", "no NAT"]), command), command)
+
+
+@pytest.mark.parametrize("rule", [*SOURCE_RULES, *RULES_WITHOUT_SOURCE])
+def test_pairs_to_compare_do_not_grow_with_tenants_that_have_the_same_subnet(rule, monkeypatch):
+    scopes = []
+    create = Scope.__init__
+    monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
+    sizes = []
+    for count in (2, 4):
+        consequences(changed(same_subnet(["floating IP"] * count), f"acl-add s1 {rule}"), None, 1)
+        boxes = (*(box for pairs, _ in scopes[-1].ordinary() for box in pairs), *scopes[-1].forged)
+        assert all(senders > 0 for senders, _ in boxes)
+        sizes.append(max(senders.bit_count() for senders, _ in boxes))
+    assert sizes[0] == sizes[1]
+
+
 ROUTE_AND_ACL = """lr-route-add r1 10.0.2.0/24 172.16.2.1
 -- acl-add s2 to-lport 3 'outport == "vm2-3" && ip4.src == 172.16.1.1 && icmp4' allow-related"""
 
