@@ -148,6 +148,8 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if hop != address and is_on_link and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
     if chosen := chosen_hop(question, leg, here):
+        if port is not None and hop in map(str, addresses_in(port.addresses)):
+            return replace(chosen, sentence=f"the router itself has the address {chosen.sentence}")
         return replace(chosen, sentence=with_missing_uplink(question, beyond, f"no port has the address {chosen.sentence}"))
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = cause.is_lost and not cause.remedy
