@@ -29,6 +29,10 @@ class Origin(Table, table="_Origin", root=True):
     schema_version: str
     writer_version: str
     """The version that the program which writes the database has recorded in it."""
+    fork: str
+    """The fork of that program whose patches are missing in the copy, because pyovn has computed its rows."""
+    lacks_southbound: bool
+    """Whether those rows were computed because the real ones were not given."""
 
 
 class Misfit(Table, table="_Misfit", root=True):

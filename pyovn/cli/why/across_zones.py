@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
+from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.remedy import ONLY_THIS_ZONE, tried
 from pyovn.cli.why.replies import about_groups, answer_to, reply_for
-from pyovn.cli.why.text import MAX_NAMES
+from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.result import Answer
@@ -18,7 +19,7 @@ from pyovn.diagnostics.network.words import is_complete
 SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
 
 
-def reply_across_zones(call: QuestionRun, words: Sequence[str]) -> tuple[int, str]:
+def reply_across_zones(call: QuestionRun, words: Sequence[str], verdict: EarlyVerdict) -> tuple[int, str]:
     """The exit status and the output."""
 
     def ask(network: ZoneNetwork) -> None:
@@ -27,13 +28,24 @@ def reply_across_zones(call: QuestionRun, words: Sequence[str]) -> tuple[int, st
 
     network = call.network(words[:2], ask)
     assert isinstance(network, ZoneNetwork)
-    found = answer_across(network, words, call.options)
+
+    def announce(untested: Answer) -> None:
+        verdict.announce(reply_for(network, untested, call.options).output)
+
+    found = answer_across(network, words, call.options, announce=announce, progress=verdict.progress)
     if found is None:
         return about_groups(network, words, call.options, network.localized)
     return reply_for(network, found, call.options, last_resort=SEARCH_PROBLEMS)[:2]
 
 
-def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collection[str]) -> Answer | None:
+def answer_across(
+    network: ZoneNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    *,
+    announce: Callable[[Answer], None] = lambda untested: None,
+    progress: Callable[[str], None] = lambda text: None,
+) -> Answer | None:
     """The answer to a question about one packet or one service, with its fix tested. None if the question is broader."""
     found = answer_to(network, words, options, ())
     if found is None:
@@ -41,6 +53,8 @@ def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collectio
     zone, first = network.zone_of(found), network.localized(found)
     if not is_complete(first.remedy) or "no-preview" in options:
         return first
+    announce(first)
+    progress(COPYING)
     copy = network.copy_of(zone)
 
     def ask(on_hosts: bool) -> Answer:
@@ -50,7 +64,7 @@ def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collectio
         return again if again.zone in ("", first.zone) else replace(again, sentence=f"in zone {again.zone}, {again.sentence}", remedy=())
 
     limits = None if "preview" in options else MAX_STEPS, sys.maxsize if "all" in options else MAX_NAMES
-    tested = tried(first, copy, ask, on_hosts="no-hosts" not in options, max_steps=limits[0], max_names=limits[1])
+    tested = tried(first, copy, ask, on_hosts="no-hosts" not in options, max_steps=limits[0], max_names=limits[1], progress=progress)
     if not (network.joined and tested.effect):
         return tested
     return replace(tested, effect=f"{tested.effect.removesuffix(ONLY_THIS_ZONE)}; other traffic was compared only in zone {zone.name}")

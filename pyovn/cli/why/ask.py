@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError, ServerError, Unreachable
 from pyovn.cli.packages import reach_packages
+from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, HostAccess, QuestionRun, is_file
 from pyovn.core.json_values import text_of, value_at
 from pyovn.core.number import whole_number
@@ -86,6 +87,13 @@ def _why(call: QuestionRun) -> int:
 
 
 def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:
+    with EarlyVerdict(call) as verdict:
+        status, output = _reply_in_one_zone(call, words, interfaces, verdict)
+    call.out.write(verdict.rest_of(output))
+    return status
+
+
+def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]], verdict: EarlyVerdict) -> tuple[int, str]:
     options = call.options
     request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
     reply = request and call.host.ask_compiler(request)
@@ -93,18 +101,10 @@ def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str,
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.
     amend = _local_faults(call, as_host=True) if result and interfaces else None
-    verdict = ""
-
-    def announce(output: str) -> None:
-        """Print the first line before the test of a fix, which can take long."""
-        nonlocal verdict
-        if not verdict and "json" not in options:
-            verdict = output.partition("\n")[0] + "\n"
-            call.out.write(verdict)
-
     is_untested = result is not None and result[2:] == [False]
     if result and is_untested and not amend:
-        announce(result[1])
+        verdict.announce(result[1])
+        verdict.progress("testing the fix in ovn-northd")
         if reply := call.host.have_fix_tested(request):
             result, is_untested = value_at(reply)[0], False
     if result is None or is_untested or amend:
@@ -120,18 +120,20 @@ def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str,
             return add(found) if add else found
 
         network = call.network()
-        pair = about_pair(network, words, options, interfaces, call.copy, amend=add_local_faults, announce=announce)
+        pair = about_pair(
+            network, words, options, interfaces, call.copy, amend=add_local_faults, announce=verdict.announce, progress=verdict.progress
+        )
         result = pair or result or about_groups(network, words, options)
-    call.out.write(result[1].removeprefix(verdict))
-    return int(result[0])
+    return int(result[0]), result[1]
 
 
 def _across_zones(call: QuestionRun, words: list[str]) -> int:
     reach_packages()
     from pyovn.cli.why.across_zones import reply_across_zones
 
-    status, output = reply_across_zones(call, words)
-    call.out.write(output)
+    with EarlyVerdict(call) as verdict:
+        status, output = reply_across_zones(call, words, verdict)
+    call.out.write(verdict.rest_of(output))
     return status
 
 

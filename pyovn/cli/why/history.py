@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import count
 
 from pyovn.cli.client import CommandError, Unreachable
@@ -12,12 +12,14 @@ from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history
 from pyovn.cli.why.history_undo import with_fix, with_untested_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
+from pyovn.cli.why.remedy import patch_behind
 from pyovn.cli.why.replies import SERVICES, answer_to
 from pyovn.cli.why.side_effects import ALSO_RESTORES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import Fetch, with_sessions
+from pyovn.diagnostics.database.forks import ADD_SOUTHBOUND
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.endpoints.lookup import INTERNET, unknown_name
@@ -86,6 +88,8 @@ class _Inquiry:
         return History(log.file, log.begins_ms, log.timeline.end, len(search.outcomes), result, notes=(*notes, *log.notes))
 
     def found(self, search: Search, trial: Trial, finding: Finding, now: Outcome) -> History:
+        after = search.now if finding.position is None else search.outcomes[finding.position + 1]
+        _require_upstream_features((finding.before, after))
         later = range(0 if finding.position is None else finding.position + 1, search.timeline.end + 1)
         untested, notes = sum(position not in search.outcomes for position in later), []
         if untested:
@@ -97,7 +101,6 @@ class _Inquiry:
         if finding.causes[0].is_repaired:
             notes.append("the first cause no longer matters, but the connection has stayed broken")
         causes = tuple(transaction_of(cause.commit, edit_lines(cause.difference)) for cause in finding.causes)
-        after = search.now if finding.position is None else search.outcomes[finding.position + 1]
         history = replace(self.history(search, "found", *notes), causes=causes, is_latest=not untested)
         history = replace(history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else "")
         if daemon := daemon_of(finding.causes[0]):
@@ -136,6 +139,7 @@ class _Inquiry:
         return self._with_trigger(history, finding, daemon) if daemon else with_untested_fix(history, self.call, self.log, cause)
 
     def not_found(self, search: Search) -> History:
+        _require_upstream_features((search.now, *search.outcomes.values()))
         states = search.timeline.end + 1
         scope = "any state of the log" if len(search.outcomes) == states else f"{len(search.outcomes)} of the log's {states:,} states"
         places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
@@ -184,6 +188,13 @@ class _Inquiry:
         finally:
             # A server would close an idle connection during a long search.
             call.close()
+
+
+def _require_upstream_features(outcomes: Iterable[Outcome]) -> None:
+    """Raise `Unclear` if one of the outcomes on which a result rests depends on a patch of a fork. No file can help with past states."""
+    for outcome in outcomes:
+        if reason := outcome.answer and patch_behind(outcome.answer):
+            raise Unclear(f"--history cannot compare the states of the log: {reason.removesuffix(ADD_SOUTHBOUND)}")
 
 
 def _is_group(network: ReadNetwork, word: str) -> bool:

@@ -16,8 +16,10 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.side_effects import ALSO_RESTORES, side_effects
-from pyovn.cli.why.text import MAX_NAMES
+from pyovn.cli.why.text import MAX_NAMES, TESTING
+from pyovn.core.listing import counted
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.forks import about_patches
 from pyovn.diagnostics.database.versions import KNOWN
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.outdated import NOT_COMPILED
@@ -58,6 +60,7 @@ def tried(
     on_hosts: bool = True,
     max_steps: int | None = MAX_STEPS,
     max_names: int = MAX_NAMES,
+    progress: Callable[[str], None] = lambda text: None,
 ) -> Answer:
     """Test the fix of a negative answer on a copy; it must satisfy `is_complete`. `ask` repeats the question in the copy, with or without
     the hosts' state.
@@ -66,7 +69,10 @@ def tried(
     """
     # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
     # has not processed yet.
-    if _always_passes(ask(on_hosts)):
+    unchanged = ask(on_hosts)
+    if reason := patch_behind(unchanged):
+        return replace(original, effect=f"not tested; {reason}")
+    if _always_passes(unchanged):
         delay = f"the northbound database already allows it, but {NOT_COMPILED}"
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
         notes = (delay, *(note for note in original.notes if note not in obsolete))
@@ -75,6 +81,7 @@ def tried(
     commands, after, error, assumed = list[str](), original, "", list[str]()
     while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
+        progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
         error = _apply(after.remedy, preview)
         if preview.pass_health_checks():
             assumed.append("the backends pass their health checks")
@@ -87,6 +94,8 @@ def tried(
     found = replace(original, remedy=tuple(dict.fromkeys(commands)), notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))))
     if error:
         return _withheld(found, f"a copy of the database rejects the fix: {error}")
+    if reason := patch_behind(after):
+        return replace(found, effect=f"not tested; {reason}")
     if not _always_passes(after):
         return _withheld(found, f"not enough; in a test copy, {after.sentence}")
     if not all(each.startswith("ovn-nbctl ") for each in commands):
@@ -102,7 +111,13 @@ def tried(
         effect += f"; {ALSO_RESTORES}"
     if preview.newer_release:
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
+    progress(f"{TESTING}: looking for other traffic that it opens or closes")
     return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
+
+
+def patch_behind(answer: Answer) -> str:
+    """The reason why an answer in a copy is not certain, if that is a patch of a fork."""
+    return "" if answer.certain else about_patches((answer.sentence, *answer.notes))
 
 
 def _always_passes(answer: Answer) -> bool:

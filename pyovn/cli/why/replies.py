@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
-from pyovn.cli.why.text import MAX_NAMES, answer_lines, as_json, as_text, table_lines
+from pyovn.cli.why.text import COPYING, MAX_NAMES, answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
@@ -100,6 +100,7 @@ def _tested(
     interfaces: Sequence[vswitch.Interface],
     *,
     server: Sessions,
+    progress: Callable[[str], None],
 ) -> Answer:
     from pyovn.cli.why.preview import MAX_STEPS
     from pyovn.cli.why.remedy import tried
@@ -114,7 +115,7 @@ def _tested(
 
     max_steps = None if "preview" in options else MAX_STEPS
     max_names = sys.maxsize if "all" in options else MAX_NAMES
-    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=max_steps, max_names=max_names)
+    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=max_steps, max_names=max_names, progress=progress)
 
 
 def reply_for(
@@ -140,6 +141,7 @@ def about_pair(
     *,
     amend: Callable[[Answer], Answer] = lambda decision: decision,
     announce: Callable[[str], None] = lambda output: None,
+    progress: Callable[[str], None] = lambda text: None,
 ) -> Reply | None:
     """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of `copy`, after
     `announce` has got the output without that test. Without `copy`, the result is also None if the question needs a twin.
@@ -159,9 +161,10 @@ def about_pair(
         return untested._replace(is_final=False)
     announce(untested.output)
     server = Sessions() if "no-hosts" in options else sessions(network)
+    progress(COPYING)
     preview = copy()
     # Take the names from the copy, because a server may close its idle connection during a long test.
-    tested = _tested(decision, preview, words, options, interfaces, server=server)
+    tested = _tested(decision, preview, words, options, interfaces, server=server, progress=progress)
     network = ReadNetwork(*preview.fetches, outside=preview.outside)
     return reply(tested)
 

@@ -47,7 +47,7 @@ class ServedDatabase:
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
         if table == "_Origin":
             self._tables()
-            return [[{"schema_version": self._version, "writer_version": ""}] for _ in conditions]
+            return [[{"schema_version": self._version, "writer_version": "", "fork": "", "lacks_southbound": False}] for _ in conditions]
         if table == "_Sessions":
             return [[self.sessions()] for _ in conditions]
         if table == "_Misfit":

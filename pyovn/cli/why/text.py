@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
+TESTING = "testing the fix"
+COPYING = f"{TESTING}: compiling a copy of the network"
 _VERDICTS = {
     Verdict.YES: "yes",
     Verdict.UNCONFIRMED: "unknown, but according to the databases",

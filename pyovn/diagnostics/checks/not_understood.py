@@ -1,5 +1,5 @@
-"""Finds the packets that meet something which pyovn does not understand: a logical flow that does not parse, or a column, option or
-value of a newer release. The engine follows them as if it were absent, so their fate is not known.
+"""Finds the packets that meet something which pyovn does not understand: a logical flow that does not parse, a column, option or
+value of a newer release, or a patch of a fork. The engine follows them as if it were absent, so their fate is not known.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.reach.flows import lets_pass
 from pyovn.diagnostics.reach.matches import is_unreadable
-from pyovn.diagnostics.reach.walk import Unparsed, WalkContext
+from pyovn.diagnostics.reach.walk import Unparsed, WalkContext, unpatched_origin
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
 
@@ -30,6 +30,10 @@ def not_understood(context: WalkContext) -> Iterator[Evidence]:
         yield from _unparsed(context.network, met)
     if context.network.newer_release:
         yield from newer_rows(context.network, context.visits or {})
+    if unpatched_origin(context.network):
+        from pyovn.diagnostics.checks.patched_features import patched_features
+
+        yield from patched_features(context.network, context.visits or {})
 
 
 def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from pyovn.diagnostics.database.fetch import Fetch, fetch_in, hiding, undone
+from pyovn.diagnostics.database.forks import OWN_OPTIONS, fork_of, marked_as_unpatched
 from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.endpoints.lookup import plain_address
@@ -46,13 +47,19 @@ class Preview:
         self._may_be_upstream = compiler is None and bool(versions)
         """Whether the network may run upstream's ovn-northd. One of its releases writes the same version as pyovn's."""
         self._is_upstream = self._may_be_upstream and INTERNAL_VERSION not in versions
+        self.fork = fork_of(northbound) if compiler is None else ""
+        """The fork of OVN whose ovn-northd the network runs, if any."""
+        lacks_southbound = not southbound.rows(sb.DatapathBinding)
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)
         self.compiler.tick(0.0)
         self.stores = northbound, southbound
         """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`."""
-        self._compiled = fetch_in(northbound), fetch_in(southbound, KEPT_ROWS)
+        compiled = fetch_in(southbound, KEPT_ROWS)
+        if self.fork:
+            compiled = marked_as_unpatched(compiled, self.fork, is_only_source=lacks_southbound)
+        self._compiled = fetch_in(northbound), compiled
         self.rows: list[Change] = []
         """The northbound changes that the transactions have made, without those that ovn-northd has made in response."""
         self.northbound: list[Change] = []
@@ -134,6 +141,8 @@ class Preview:
             found += misread(*self.networks(), self.northbound)
         if self.newer_release:
             found += dict.fromkeys(self._not_understood())
+        if self.fork:
+            found += self._options_of_fork()
         if self._own_before != self._own_after and not self._is_upstream:
             found.append(Dependency("Logical_Flow", "table", "", _ONLY_PYOVN))
         return found
@@ -146,6 +155,16 @@ class Preview:
                 if row is not None and (phrases := network.not_understood(row)):
                     name = getattr(row, "name", "") or row.uuid[:8]
                     yield Dependency(change.table.__table__, name, "", f"the effect of {', '.join(phrases)} is not examined")
+
+    def _options_of_fork(self) -> Iterator[Dependency]:
+        """The changed options that only the fork's ovn-northd reads."""
+        for change in self.rows:
+            for key in OWN_OPTIONS.get(change.table, ()):
+                old, new = (getattr(row, "options", {}).get(key) for row in (change.old, change.new))
+                if old != new:
+                    name = getattr(change.new or change.old, "name", "") or "."
+                    sentence = f"only {self.fork}'s ovn-northd reads options:{key}, so its effect is not examined"
+                    yield Dependency(change.table.__table__, name, "options", sentence)
 
     def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
         """The networks before and after the transactions. Both number the endpoints in the same way."""

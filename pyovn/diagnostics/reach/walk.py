@@ -33,6 +33,7 @@ from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import LONGEST, Pipeline
 from pyovn.logical.templates import expand_templates
+from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
@@ -84,8 +85,15 @@ class Unparsed(NamedTuple):
 
 
 def new_visits(network: ReadNetwork) -> Visits | None:
-    """The record of a new `WalkContext`. It is needed to follow changes, and to find the rows of a newer release on a path."""
-    return {} if network.memory.watching or network.newer_release else None
+    """The record of a new `WalkContext`. It is needed to follow changes, and to find the features of a newer release or a fork."""
+    return {} if network.memory.watching or network.newer_release or unpatched_origin(network) else None
+
+
+@remembered
+def unpatched_origin(network: ReadNetwork) -> Origin | None:
+    """The origin of the logical flows, if pyovn has compiled them for a fork of OVN."""
+    (origins,) = network.southbound.fetch(Origin, [[]], Origin.__columns__)
+    return next((origin for origin in origins if origin.fork), None)
 
 
 @lru_cache(maxsize=KEPT)
