@@ -41,8 +41,8 @@ def crowd(clients, rows=0, **how):
 
 
 def slow_down(machine):
-    """Let a share of time last for four readings of the clock."""
-    machine.budget.clock = count(0, SHARE_NS // 4).__next__
+    """Let a share of time last for three readings of the clock."""
+    machine.budget.clock = count(0, SHARE_NS // 3 + 1).__next__
 
 
 def iterations(machine, *clients):

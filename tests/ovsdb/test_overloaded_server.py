@@ -50,7 +50,7 @@ class Host:
 
 def serve_slowly(machine, hosts):
     """Run iterations whose shares of time last for one step each, until all hosts have a reply. Returns the time."""
-    readings = iter(range(0, 1 << 62, SHARE_NS * 2 // 3))
+    readings = iter(range(0, 1 << 62, SHARE_NS))
     machine.budget.clock, now = readings.__next__, 0.0
     for host in hosts.values():
         host.reconnect.opened(now)

@@ -448,8 +448,10 @@ class Server(ServerState):
         return self._has_time()
 
     def _has_time(self) -> bool:
+        """Whether the present share has time left. A new share always has, so that work goes on however slow the machine is."""
         if self._deadline is None:
             self._deadline = self.budget.deadline()
+            return True
         return not self.budget.has_passed(self._deadline)
 
     def _admission_time(self) -> float:
