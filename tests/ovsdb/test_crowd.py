@@ -202,7 +202,7 @@ def test_commit_for_many_clients_takes_several_iterations_in_which_probes_are_an
         assert len(prober.heard) == len(reached)
         if reached[-1] < 20:
             prober.send(PROBE)
-    assert reached == [4, 8, 12, 16, 20]
+    assert reached == [3, 6, 9, 12, 15, 18, 20]
 
 
 def test_request_that_arrives_during_a_round_of_updates_is_answered_after_the_update():
