@@ -107,6 +107,13 @@ class Connection:
     def probe_every(self, setting: str) -> None:
         self._reconnect.probe_every(setting)
 
+    def release(self) -> None:
+        """End the session for good, after its stream was closed. The channel then no longer refers to this connection, so both can be
+        freed without the garbage collector, which never examines frozen objects.
+        """
+        self._close(self._now)
+        self.channel.release()
+
     # The `Machine` interface.
 
     def receive(self, port: object, data: object, now: float) -> None:
@@ -338,13 +345,13 @@ class StreamChannel:
         self.epoch = 0
         self.version = 0
         self.inbox: list[tuple[int, Message]] = []
-        self._connection = connection
+        self._connection: Connection | None = connection
         self._next_xid = 1
 
     def send(self, message: Message, xid: int | None = None) -> int:
         if xid is None:
             self._next_xid = xid = self._next_xid % 0xFFFFFFFF + 1
-        if self.connected:
+        if self.connected and self._connection is not None:
             self._connection.send_message(message, xid)
         return xid
 
@@ -353,7 +360,7 @@ class StreamChannel:
         last = self._next_xid if self._next_xid + len(messages) <= 0xFFFFFFFF else 0
         self._next_xid = last + len(messages)
         xids = range(last + 1, self._next_xid + 1)
-        if self.connected:
+        if self.connected and self._connection is not None:
             self._connection.send_messages(messages, xids)
         return xids
 
@@ -363,10 +370,14 @@ class StreamChannel:
 
     def begin(self) -> None:
         """Start a new session: messages of the old one that were not taken are dropped."""
+        assert self._connection is not None
         self.connected = True
         self.epoch += 1
         self.version = self._connection.version
         self.inbox = []
+
+    def release(self) -> None:
+        self._connection = None
 
 
 def _listed(versions: Sequence[int]) -> str:

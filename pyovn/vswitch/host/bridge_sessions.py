@@ -49,7 +49,7 @@ class Sessions:
         self._postponed: dict[tuple[str, str], str] = {}
         """The remotes on which a shortage has prevented listening, with the same keys."""
         self._retrying = Chore(worker, self._listen_again)
-        self._sessions: dict[tuple[str, str], tuple[Link, Session]] = {}
+        self._sessions: dict[tuple[str, str], tuple[Link, Connection, Session]] = {}
         self._snoopers: dict[str, list[SnoopConnection]] = {}
         self._served: dict[str, dict[Link, Callable[[], None]]] = {}
         """For each bridge, its accepted connections, each with the function that ends it."""
@@ -95,6 +95,7 @@ class Sessions:
         def end() -> None:
             session.log_flow_mods(self._process.loop.now())
             self._switch.detach(session)
+            connection.release()
 
         self._serve(bridge, link, stream, end)
         session.peer = connection.peer
@@ -102,7 +103,12 @@ class Sessions:
     def _accept_snooper(self, bridge: str, stream: ByteStream) -> None:
         connection, snoopers = SnoopConnection(), self._snoopers.setdefault(bridge, [])
         snoopers.append(connection)
-        self._serve(bridge, Link(self._process.network, connection), stream, lambda: snoopers.remove(connection))
+
+        def end() -> None:
+            snoopers.remove(connection)
+            connection.release()
+
+        self._serve(bridge, Link(self._process.network, connection), stream, end)
 
     def _copy(self, bridge: str, data: bytes, *, of_controller: bool) -> None:
         """Copy OpenFlow messages to `ovs-ofctl snoop`: the messages of the bridge's controllers or, if it has none, of its other
@@ -117,6 +123,8 @@ class Sessions:
 
         def end() -> None:
             del served[link]
+            # Leave no cycle behind, because a session that has lived through `gc.freeze` would then never be freed.
+            link.on_end = None
             self._process.loop.remove(link)
             forget()
 
@@ -130,6 +138,7 @@ class Sessions:
         self._snoopers.pop(bridge, None)
         # Close the sessions of a deleted bridge, or their clients would wait forever.
         self.disconnect_clients(bridge, keep_snoopers=False)
+        self._served.pop(bridge, None)
 
     def disconnect_clients(self, bridge: str, *, keep_snoopers: bool = True) -> None:
         for link, end in list(self._served.get(bridge, {}).items()):
@@ -155,7 +164,7 @@ class Sessions:
         link = self._process.link(connection)
         session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)
         _follow_link(session, link)
-        self._sessions[wanted.bridge, wanted.target] = (link, session)
+        self._sessions[wanted.bridge, wanted.target] = (link, connection, session)
 
     def _is_allowed(self, bridge: str, remote: str) -> bool:
         """Whether a controller's Unix socket is under the run directory and, if the switch creates it, its path there begins with the
@@ -173,9 +182,9 @@ class Sessions:
         listener = self._listeners.pop((bridge, target), None)
         if listener is not None:
             listener.close()
-        link, session = self._sessions.pop((bridge, target), (None, None))
-        if link is not None and session is not None:
-            self._process.loop.remove(link)
-            if link.stream is not None:
-                link.stream.close()
-            self._switch.detach(session)
+        if (bridge, target) not in self._sessions:
+            return
+        link, connection, session = self._sessions.pop((bridge, target))
+        link.close()
+        self._switch.detach(session)
+        connection.release()

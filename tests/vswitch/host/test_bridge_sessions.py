@@ -2,11 +2,27 @@
 
 from __future__ import annotations
 
+import gc
 import select
 import socket
+from contextlib import closing
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
+from pyovn.daemons.real.program import Process
+from pyovn.openflow import message as of
+from pyovn.openflow.connection import Connection
+from pyovn.openflow.message_registry import encode
+from pyovn.openflow.versions import OF15
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.network import Network
+from pyovn.runtime.io.worker import Worker
+from pyovn.vswitch.effects import Connect
+from pyovn.vswitch.host.bridge_sessions import Sessions
+from pyovn.vswitch.sessions.session import OpenBundle, Session
+from tests.vswitch.board import make_board, parse_rule
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
 
@@ -106,3 +122,62 @@ def test_ovs_vsctl_reports_a_bridge_that_the_switch_ignores(tmp_path):
         assert done.returncode == 65 and "Error detected while setting up 'a/b'.  See ovs-vswitchd log" in done.stderr
     finally:
         host.end()
+
+
+def session_objects():
+    return sum(isinstance(each, Connection | Session | OpenBundle) for each in gc.get_objects())
+
+
+@pytest.fixture
+def without_collector():
+    """Objects in cycles then stay, as they do after `gc.freeze`."""
+    gc.collect()
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.mark.usefixtures("without_collector")
+@pytest.mark.parametrize("ending", ["client closes", "bad message", "bridge is deleted", "controller is removed", "snooper closes"])
+def test_ended_session_and_its_open_bundle_are_freed_without_the_garbage_collector(tmp_path, ending):
+    board = make_board("p1")
+    target = f"unix:{tmp_path}/controller"
+    with closing(Loop()) as loop, socket.socket(socket.AF_UNIX) as listener:
+        process = SimpleNamespace(loop=loop, network=Network(loop, str(tmp_path)), paths=SimpleNamespace(rundir=str(tmp_path)), options={})
+        process.link = partial(Process.link, process)
+        sessions = Sessions(process, board.switch, Worker(loop, bool, has_thread=False))
+        sessions.offer("br0")
+        before = session_objects()
+
+        def run_until(condition):
+            def has_happened():
+                board.switch.tick(board.now)
+                return condition()
+
+            assert loop.run(has_happened, PATIENCE_S)
+
+        if ending == "controller is removed":
+            listener.bind(f"{tmp_path}/controller")
+            listener.listen()
+            sessions.connect(Connect("br0", target, 0))
+            run_until(lambda: select.select([listener], [], [], 0)[0])
+            client = listener.accept()[0]
+        else:
+            client = socket.socket(socket.AF_UNIX)
+            client.connect(f"{tmp_path}/br0.snoop" if ending == "snooper closes" else f"{tmp_path}/br0.mgmt")
+        with client:
+            client.sendall(encode(of.Hello((OF15,)), OF15, 1) + encode(of.BundleAdd(1, parse_rule("actions=1")), OF15, 2))
+            if ending == "snooper closes":
+                run_until(lambda: session_objects() > before)
+            else:
+                run_until(lambda: any(each.bundles for each in board.switch.agent.sessions))
+            if ending == "bad message":
+                client.sendall(bytes(8))
+            elif ending == "bridge is deleted":
+                sessions.withdraw("br0")
+            elif ending == "controller is removed":
+                sessions.disconnect("br0", target)
+            else:
+                client.close()
+            run_until(lambda: session_objects() == before)
+        sessions.close()
