@@ -21,18 +21,28 @@ def main(argv: Sequence[str] | None = None) -> int:
     return run_program(program(), argv) if await_start(_preload) else 1
 
 
+def import_switch() -> None:
+    """Import the modules without which the switch cannot work, including those that it would import only for its first flow."""
+    from pyovn.core.compiled import IS_COMPILED
+    from pyovn.daemons import ovs_vswitchd  # noqa: F401
+    from pyovn.daemons.real import program  # noqa: F401
+    from pyovn.vswitch.host import qos_commands, task  # noqa: F401
+
+    if IS_COMPILED:
+        from pyovn.vswitch.words import fields, index  # noqa: F401
+
+
 def _preload() -> None:
     """Do the part of the start that needs nothing from the previous ovs-vswitchd, which still handles packets."""
     import os
     import sys
 
     from pyovn.core.paths import ovs_paths
-    from pyovn.daemons import ovs_vswitchd  # noqa: F401
     from pyovn.runtime.linux.netdev import read_link
     from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
     from pyovn.vswitch.datapath.ebpf.kernel import PROGRAMS, UPCALL_TAP_NAME
-    from pyovn.vswitch.host import qos_commands, task  # noqa: F401
 
+    import_switch()
     # After an upgrade, the cached eBPF programs are outdated. With --user, the daemon would refuse new ones that root has written.
     if read_link(UPCALL_TAP_NAME) and not any(word.startswith("--user") for word in sys.argv):
         for each in PROGRAMS:

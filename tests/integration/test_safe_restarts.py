@@ -100,6 +100,36 @@ def test_restart_is_refused_if_the_flows_cannot_be_saved(host):
     assert len(switch_processes(host)) == 1
 
 
+WITHOUT_LIBRT = "import sys, pyovn.core.compiled as module; module.IS_COMPILED = True; sys.modules['librt'] = None"
+
+
+def damage_installation(place, monkeypatch, code):
+    """Make each new Python process of a place run `code` first."""
+    site = place.folder / "site"
+    site.mkdir()
+    (site / "sitecustomize.py").write_text(code)
+    env = place.env
+    env["PYTHONPATH"] += f":{site}"
+    monkeypatch.setattr(type(place), "env", env)
+
+
+@pytest.mark.parametrize("options", [(), ("--delete-bridges",)])
+def test_restart_is_refused_if_the_compiled_switch_lacks_its_library(host, monkeypatch, options):
+    before = switch_processes(host)
+    damage_installation(host, monkeypatch, WITHOUT_LIBRT)
+    done = host.ctl("restart", *options)
+    assert_refused(done, "the next ovs-vswitchd cannot start")
+    assert "librt" in done.stderr
+    assert switch_processes(host) == before
+    assert "icmp" in host.ofctl("dump-flows br0")
+
+
+def test_ovn_ctl_refuses_to_restart_a_daemon_whose_code_does_not_load(central, monkeypatch):
+    damage_installation(central, monkeypatch, "import sys; sys.modules['pyovn.daemons.ovsdb_server'] = None")
+    assert_refused(central.run("ovn-ctl", "restart_nb_ovsdb"), "the next ovsdb-server cannot start")
+    assert "web" in central.must("ovn-nbctl", "ls-list")
+
+
 def switch_processes(host):
     """The processes that have the pid file of the host's switch in their command line."""
     found = []

@@ -12,7 +12,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths, switch_lock_file
-from pyovn.programs.services import commands, keys, service, systemd
+from pyovn.programs.services import commands, keys, service, successors, systemd
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_file, need_folder
 from pyovn.runtime.io.folders import make_folders
@@ -49,9 +49,10 @@ def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False)
 
 
 def check_restart(daemons: Sequence[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
-    """Refuse a restart before anything is stopped, if a daemon could not start again with these options and its database file."""
+    """Refuse a restart before anything is stopped, if a daemon could not start again with its options, database file and code."""
     systemd.check_restart(daemons, settings)
     check_start(daemons, settings, keeps_files=keeps_files)
+    successors.check_code(daemons)
 
 
 def check_start(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
