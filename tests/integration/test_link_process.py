@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import appctl, cable, ending, ip, start_with, stop_switch
+from tests.integration.two_switches import appctl, cable, ending, ip, need_fast_path, start_with, stop_switch
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -148,8 +148,46 @@ def test_sessions_survive_a_blocked_main_thread_without_their_megaflows(pair):
         time.sleep(STALL_S)
         assert logged_changes(pair) == before[0]
     wait_until_up(pair)
-    if history(pair) != before:
-        pytest.xfail("after the stall, the main loop can answer the link process before it has passed on each session's frames")
+    assert history(pair) == before
+
+
+@pytest.mark.essential
+def test_many_sessions_survive_a_stall_without_their_megaflows(veths):
+    """The main loop then needs many iterations for the frames that have waited."""
+    need_fast_path(veths)
+    stop_switch(veths, "a")
+    start_with(veths, STALLS.format(lock=str(veths.folder / "lock")))
+    veths.namespace("b")
+    veths.start("b")
+    wires = [f"wire{number}" for number in range(20)]
+    members = [f"member{number}" for number in range(20)]
+    ip(veths, "a", *(f"link add {name} up type veth peer name {name} netns {veths.name}-b" for name in wires + members))
+    ip(veths, "b", *(f"link set {name} up" for name in wires + members))
+    commands = ["--may-exist", "add-br", "br0", "--", "set-fail-mode", "br0", "secure"]
+    commands += ["--", "add-bond", "br0", "bond", *members, "lacp=active", "other_config:lacp-time=fast"]
+    for name in wires:
+        commands += ["--", "add-port", "br0", name, "--", "set", "interface", name, *BFD]
+    for host in "ab":
+        veths.vsctl(host, *commands)
+
+    def is_all_up():
+        return working(veths, "a") == working(veths, "b") == (len(wires), len(members))
+
+    def failures():
+        expired = re.findall(r"Link Expired: (\d+)", appctl(veths, "a", "lacp/show-stats"))
+        return log_of(veths, "a").count("BFD state change: (bfd.SessionState: up"), sum(map(int, expired))
+
+    eventually(lambda: link_processes(veths))
+    veths.vsctl("a", "set", "open_vswitch", ".", "other_config:flow-limit=0")
+    appctl(veths, "a", "dpctl/del-flows")
+    eventually(is_all_up)
+    before = failures()
+    with stalled(veths):
+        time.sleep(STALL_S + 2)
+    # The switch has caught up when it notices that this session has failed.
+    veths.vsctl("b", "set", "interface", wires[0], "bfd:enable=false")
+    eventually(lambda: "Control Detection Time Expired" in appctl(veths, "a", "bfd/show", wires[0]))
+    assert failures() == (before[0] + 1, before[1])
 
 
 def test_working_tunnel_needs_no_arp_probes(pair):

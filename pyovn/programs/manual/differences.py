@@ -380,10 +380,6 @@ _PARTS = (
     Paragraph("`tunnels/show` does not print pre-shared keys."),
     Heading("RARE LIMITS"),
     Paragraph(
-        "If the frames of BFD or LACP have no megaflow during a long stall of `ovs-vswitchd`, their session can go down for a moment "
-        "when the stall ends."
-    ),
-    Paragraph(
         "Changes to ports wait while another program holds the kernel's RTNL lock, as during the deletion of many network namespaces, "
         "and so does `ovs-vsctl`. New connections on existing ports keep working, with two exceptions. They wait while the switch opens "
         "or replaces its datapath. On the kernel module, they also wait if the module itself is waiting for that lock, as after the "

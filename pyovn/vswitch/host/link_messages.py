@@ -67,10 +67,12 @@ class Identified(NamedTuple):
 
 
 class Progress(NamedTuple):
-    """The answer to a `Report`. It shows that the main loop runs, and has passed on the frames that arrived until `reported_at`."""
+    """The answer to a `Report`. It shows that the main loop runs, and has passed on the strays of that report."""
 
     reported_at: float
     stall_limit_s: int
+    passed_until: float
+    """The main loop has also passed on the frames that the datapath received until this time."""
 
 
 class Refresh(NamedTuple):

@@ -13,7 +13,7 @@ import time
 from collections import defaultdict, deque
 from collections.abc import Hashable
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import bfd
@@ -42,6 +42,8 @@ TITLE = "pyovn-links"
 MAX_WAITING = 1024
 """The maximum number of received packets, and of frames to send, that wait for the main loop. The latest are kept."""
 MAX_ORIGINS = 65536
+MAX_DRAINING_READS = 64
+"""The number of batches that are read from a flooded socket before a timeout may take effect."""
 MIN_REST_S = 0.001
 PAUSE_S = 0.05
 """The interval at which the process checks whether a stopped ovs-vswitchd has continued."""
@@ -64,6 +66,13 @@ def main(channel: int, parent_stat: int) -> None:
     os._exit(0)
 
 
+class _Heard(NamedTuple):
+    """All frames that arrived before `until` are known, as soon as a report from `report_at` or later has been answered."""
+
+    until: float
+    report_at: float
+
+
 class LinkProcess:
     """Connects `LinkSessions` to the sockets and to ovs-vswitchd."""
 
@@ -80,6 +89,9 @@ class LinkProcess:
         self._unsent: deque[tuple[str, bytes]] = deque(maxlen=MAX_WAITING)
         self._reported_at = -NEVER
         self._is_answered = True
+        self._progress = Progress(-NEVER, 0, 0.0)
+        """The latest answer of the main loop."""
+        self._heard: _Heard | None = None
         self._stall_limit_s = NEVER
         self._slack_s, self._slack_until = 0.0, 0.0
 
@@ -99,6 +111,7 @@ class LinkProcess:
             is_paused = self._is_switch_down(now)
             if not is_paused:
                 self._read_inlets(now)
+                self._follow_progress(now)
                 self._sessions.tick(now)
                 self._send_frames()
                 is_behind = self._sessions.due() <= now or bool(self._epoll.poll(0, 1))
@@ -126,7 +139,7 @@ class LinkProcess:
         match message:
             case Progress(reported_at, stall_limit_s):
                 self._is_answered, self._stall_limit_s = reported_at >= self._reported_at, stall_limit_s
-                self._sessions.note_heard(reported_at)
+                self._progress = message
             case Refresh():
                 self._report(now, is_complete=True)
             case Identified(origin, name):
@@ -159,6 +172,25 @@ class LinkProcess:
     def _set_route(self, name: str, route: socket.socket | TunnelRoute | None) -> None:
         self._routes.set(name, route)
         self._origins.clear()
+
+    def _follow_progress(self, now: float) -> None:
+        """Let the timeouts take effect that no waiting frame can prevent any more.
+
+        The frames that the main loop has passed on may still be in the inlets. Those of unknown origins must also go there and back.
+        """
+        if self._heard is None and self._progress.passed_until > self._sessions.heard_until:
+            self._drain_inlets(now)
+            report_at = now if self._strays else self._reported_at
+            self._heard = _Heard(self._progress.passed_until, report_at)
+        if self._heard is not None and self._progress.reported_at >= self._heard.report_at:
+            self._sessions.note_heard(self._heard.until)
+            self._heard = None
+
+    def _drain_inlets(self, now: float) -> None:
+        for _ in range(MAX_DRAINING_READS):
+            if not self._epoll.poll(0, 1):
+                return
+            self._read_inlets(now)
 
     def _read_inlets(self, now: float) -> None:
         for descriptor, _ in self._epoll.poll(0):

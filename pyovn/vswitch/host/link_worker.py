@@ -4,8 +4,8 @@ thread would not do, because compiled code holds the GIL.
 - The sessions run inside the `Switch` until the process is ready, and return there if it ends or hangs. The `Switch` keeps a copy.
 - The datapath lends the process the sockets on which the frames arrive (`Inlet`). The process passes the first packet of each origin to
   the main loop, which names its port.
-- Some frames still arrive by the main loop, such as a miss. So a session times out only after the main loop has answered a report that
-  was sent after the deadline. A stalled switch could not react earlier anyway.
+- Some frames still arrive by the main loop, such as a miss. So a session times out only after the main loop has served the packets that
+  arrived before the deadline (`Intake.catch_up`). A stalled switch could not react earlier anyway.
 - The process stands still while ovs-vswitchd is stopped, or has not answered for `other_config:stall-limit`. The peers then time out.
 """
 
@@ -24,6 +24,7 @@ from itertools import count
 from typing import NamedTuple
 
 import pyovn
+from pyovn.core.budget import Steps
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.packet.flow import empty_flow
@@ -34,6 +35,7 @@ from pyovn.vswitch.datapath.actions import SlowPath
 from pyovn.vswitch.datapath.upcalls import to_userspace
 from pyovn.vswitch.host.link_messages import CloseInlet, Crashed, Format, Identified, OpenInlet, Progress, Refresh, Report, Stray
 from pyovn.vswitch.host.link_routes import SentRoutes
+from pyovn.vswitch.host.rx import Intake
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.link_sessions import Counted, Hold, Message, Received
 from pyovn.vswitch.switch import Switch
@@ -73,13 +75,18 @@ class _Child:
     """The time by which the next report must arrive."""
     reported_at: float | None = None
     """The time of the last report, until it is answered."""
+    passed_until: float = 0.0
+    """The time until which all packets that have arrived are served."""
+    catching_up: Steps | None = None
+    """The steps that advance `passed_until`."""
     lent: dict[int, Inlet] = field(default_factory=dict)
 
 
 class LinkWorker:
     """Runs a link process while the switch has a session of BFD or LACP. Call `turn` after each `Switch.tick`."""
 
-    def __init__(self, worker: Worker, switch: Switch, *, is_enabled: bool) -> None:
+    def __init__(self, worker: Worker, switch: Switch, intake: Intake, *, is_enabled: bool) -> None:
+        self._intake = intake
         self._loop, self._switch, self._is_enabled = worker.loop, switch, is_enabled
         self._starting = Chore(worker, self._start)
         self._liveness = switch.ofproto.liveness
@@ -139,11 +146,25 @@ class LinkWorker:
             return
         if child.reported_at is not None and self._liveness.outbox is None:
             self._hand_over(child)
+        if child.catching_up is None and child.reported_at is not None:
+            child.catching_up = self._catch_up(child)
+        if child.catching_up is not None:
+            next(child.catching_up, None)
         self._pass_messages(child, now)
         if child.reported_at is not None:
-            child.channel.send(Progress(child.reported_at, self._liveness.stall_limit_s))
+            child.channel.send(Progress(child.reported_at, self._liveness.stall_limit_s, child.passed_until))
             child.reported_at, child.deadline = None, self._loop.now() + HANG_LIMIT_S
         self._flush()
+
+    def _catch_up(self, child: _Child) -> Steps:
+        """Advance `passed_until` to the present time, once the packets that wait now have been served.
+
+        Reports are answered meanwhile, so a backlog neither looks like a stall nor delays the states of the sessions.
+        """
+        began = self._loop.now()
+        yield from self._intake.catch_up()
+        child.passed_until = began
+        child.catching_up = None
 
     def due(self) -> float:
         if self._child is not None:
@@ -201,6 +222,7 @@ class LinkWorker:
     def _stop(self, child: _Child) -> subprocess.Popen[bytes]:
         """Kill the process, and continue its sessions in the `Switch`."""
         self._child = None
+        child.catching_up = None
         self._loop.forget(child.channel.fileno())
         child.channel.close()
         child.process.kill()

@@ -19,6 +19,7 @@ from functools import partial
 from operator import attrgetter
 from typing import Any, Protocol, TypeAlias
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.fair_queue import RoundRobin
 from pyovn.core.machine import NEVER
@@ -49,6 +50,10 @@ daemon loses little.
 """
 MAX_LATE_S = 0.75
 """Late packets in a row are served for at most this long, because `MAX_LATE` expensive packets can take many seconds."""
+TIDY_S = 5.0
+"""The interval at which empty upcall queues are freed, such as those of deleted ports."""
+MAX_CATCH_UP_READS = 32
+"""`Intake.catch_up` waits for at most this many batches of one descriptor, because a flooded one may never become empty."""
 URGENT = -1
 """The pseudo port number of the queue for BFD, LACP and the spanning trees."""
 
@@ -116,7 +121,9 @@ class Intake:
         self._held: deque[tuple[float, Callable[[], None]]] = deque()
         self._read_since_count: set[Source] = set()
         """The sources that were read since their drops were counted."""
-        self._left_at = self._count_at = 0.0
+        self._reads_left: dict[int, int] = {}
+        """The descriptors that `catch_up` waits for, each with the number of reads after which it gives up."""
+        self._left_at = self._count_at = self._tidy_at = 0.0
         loop.watch_read(self._epoll.fileno(), self._note_readable)
 
     def add(
@@ -134,7 +141,7 @@ class Intake:
             queue.drops_late = True
             packet_age(source.fileno())
         self._queues[source] = queue
-        self.watch(source.fileno(), partial(self._read_source, source, queue))
+        self._register(source.fileno(), partial(self._read_source, source, queue))
 
     def remove(self, source: Source) -> None:
         """Stop reading a source, and count its queued packets as lost. Call this before closing the source."""
@@ -175,13 +182,63 @@ class Intake:
 
     def watch(self, descriptor: int, read: Callable[[], None]) -> None:
         """Call `read` whenever a descriptor has packets."""
+
+        def read_and_note() -> None:
+            read()
+            self._note_read(descriptor)
+
+        self._register(descriptor, read_and_note)
+
+    def _register(self, descriptor: int, read: Callable[[], None]) -> None:
         self._readers[descriptor] = read
         self._epoll.register(descriptor, select.EPOLLIN)
 
     def forget(self, descriptor: int) -> None:
         """Stop watching a descriptor, if it is still watched."""
+        self._reads_left.pop(descriptor, None)
         if self._readers.pop(descriptor, None) is not None:
             self._epoll.unregister(descriptor)
+
+    def catch_up(self) -> Steps:
+        """Wait until the packets that have arrived by now are served. Packets that arrive later do not prolong the wait without bound.
+
+        This serves nothing itself: the caller takes one step in each iteration of the event loop. Only one wait can be in progress.
+        """
+        yield from self._await_arrived(only_urgent=False)
+        # After its miss, a frame of BFD or LACP may come up from the kernel once more.
+        yield from self._await_arrived(only_urgent=True)
+
+    def _await_arrived(self, *, only_urgent: bool) -> Steps:
+        """Follow the present packets through their stages: the kernel, the queues of sources, and the queues of upcalls."""
+        readable = self._epoll.poll(0, len(self._readers) + 1)
+        self._reads_left = {descriptor: MAX_CATCH_UP_READS for descriptor, _ in readable}
+        while self._reads_left:
+            yield None
+            # A descriptor can also become empty without a read here, for example when its device goes away.
+            still_readable = dict(self._epoll.poll(0, len(self._readers) + 1))
+            self._reads_left = {descriptor: left for descriptor, left in self._reads_left.items() if descriptor in still_readable}
+        # Each read of a source makes a new deque, so these only shrink.
+        batches = [queue.packets for queue in self._awaited_queues(only_urgent) if isinstance(queue.packets, deque)]
+        while any(batches):
+            yield None
+        arrived = [(queue, list(queue.packets)) for queue in self._awaited_queues(only_urgent) if isinstance(queue.packets, RoundRobin)]
+        for queue, upcalls in arrived:
+            identities = set(map(id, upcalls))
+            while not identities.isdisjoint(map(id, queue.packets)):
+                yield None
+
+    def _awaited_queues(self, only_urgent: bool) -> list[Queue]:
+        return [queue for queue in self._waiting if queue.is_urgent or not only_urgent]
+
+    def _note_read(self, descriptor: int) -> None:
+        """After a read, stop waiting for a descriptor that is empty now, or that has been read often enough."""
+        if descriptor not in self._reads_left:
+            return
+        self._reads_left[descriptor] -= 1
+        poll = select.poll()
+        poll.register(descriptor, select.POLLIN)
+        if not self._reads_left[descriptor] or not poll.poll(0):
+            del self._reads_left[descriptor]
 
     def close(self) -> None:
         self._loop.forget(self._epoll.fileno())
@@ -205,6 +262,9 @@ class Intake:
             for source in self._read_since_count:
                 self.count_drops(source)
             self._read_since_count.clear()
+        if now >= self._tidy_at:
+            self._tidy_at = now + TIDY_S
+            self._upcalls = {port: entry for port, entry in self._upcalls.items() if entry[1]}
 
     def serve_without_tasks(self, due: Callable[[], float]) -> None:
         """Let packets be served without a turn of the loop's tasks. `due` gives the time at which those must run after the packets."""
@@ -265,10 +325,12 @@ class Intake:
         try:
             queue.packets = deque(self._read_timely(source, queue) if queue.drops_late else source.read())
         except NetdevError as error:
+            self._reads_left.pop(source.fileno(), None)
             if queue.lose is not None:
                 self.remove(source)
                 queue.lose(str(error))
             return
+        self._note_read(source.fileno())
         BATCHES.count += bool(queue.packets)
         self._read_since_count.add(source)
         self._waiting.add(queue)

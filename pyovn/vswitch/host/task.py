@@ -65,7 +65,7 @@ class SwitchTask:
         is_real = dummies is None and process.loop.player is None and process.loop.recorder is None
         process.logs_in_thread = is_real
         self.worker = Worker(process.loop, self._on_changes_done, has_thread=is_real)
-        self._links = LinkWorker(self.worker, switch, is_enabled=is_real)
+        self._links = LinkWorker(self.worker, switch, self._intake, is_enabled=is_real)
         self._devices = PortDevices(switch, self.worker)
         self._around = ProviderContext(
             process.loop, switch, self._intake, self._devices.lose, self._ask_to_renew, self._links, self.worker, process.paths.rundir

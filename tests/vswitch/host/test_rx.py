@@ -14,7 +14,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import packet_age
 from pyovn.vswitch.host import rx
 from pyovn.vswitch.host.devices import BATCH
-from pyovn.vswitch.host.rx import HOLD_S, MAX_LATE, URGENT, Intake
+from pyovn.vswitch.host.rx import HOLD_S, MAX_LATE, TIDY_S, URGENT, Intake
 from tests.vswitch.board import make_board, parse_rule, tcp
 from tests.waiting import eventually
 
@@ -227,3 +227,47 @@ def test_receive_hold_calls_its_release_callback_after_the_hold_time(host):
     assert (released, host.intake.due()) == ([], HOLD_S)
     host.intake.turn(HOLD_S)
     assert released == [True]
+
+
+def test_queues_of_ports_without_upcalls_are_freed(host):
+    for port in range(100):
+        host.put(port, "once", 1)
+    host.serve(100)
+    host.put(7, "flood", 1000)
+    host.board.now += TIDY_S
+    host.serve(1)
+    assert list(host.intake._upcalls) == [7]
+
+
+def catch_up(host, each_turn=bool):
+    """Run the scheduler until it has caught up."""
+    for turn, _ in enumerate(host.intake.catch_up()):
+        assert turn < 10_000
+        each_turn()
+        host.board.now += 0.0001
+        host.loop.run(lambda: True)
+        host.board.switch.tick(host.board.now)
+        host.intake.turn(host.board.now)
+
+
+def test_catching_up_waits_for_earlier_upcalls_but_not_for_the_end_of_a_flood(host):
+    for number in range(100):
+        host.intake.put(1, number % 3, f"early {number}", host._serve)
+    catch_up(host, lambda: host.put(1, "flood", 50))
+    assert sum(name.startswith("early") for name in host.served) == 100
+    assert host.intake.backlog(1, "flood")[1] > 0
+
+
+def test_catching_up_waits_for_packets_in_the_kernel_and_for_their_upcalls(host):
+    """As on the kernel module, a source's packets pass a second queue."""
+    with closing(Backlog(5 * BATCH)) as source:
+        host.intake.add(source, serve=lambda frame, now: host.put(1, "waiting", 1))
+        catch_up(host)
+    assert len(host.served) == 5 * BATCH
+
+
+def test_catching_up_ends_although_a_socket_is_never_empty(host):
+    with closing(Sender()) as source:
+        host.intake.add(source, serve=host._serve)
+        catch_up(host)
+    assert len(host.served) >= rx.MAX_CATCH_UP_READS * BATCH

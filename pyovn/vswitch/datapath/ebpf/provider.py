@@ -45,6 +45,8 @@ _COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason
 log = logging.getLogger("bridge")
 
 TURN_S, GROWTH_RETRY_S = 1.0, 60.0
+LOST_AFTER_TURNS = 10
+"""An upcall is lost if its frame has not been read after this many turns. Seconds would also count a stall, in which nothing is read."""
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
 """The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An entry takes 264
@@ -86,6 +88,8 @@ class EbpfProvider:
         self._counters, self._senders = kernel.maps.array(COUNTERS), kernel.maps.array(SENDERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._loop.now()
+        self._turns_ns: deque[int] = deque([0], maxlen=LOST_AFTER_TURNS)
+        """The times of the latest turns."""
         self._long_work: deque[Iterator[object]] = deque()
         """Each call of `turn` advances the first of these by one share of time."""
         self._takeover = Takeover(
@@ -225,8 +229,9 @@ class EbpfProvider:
             own_counter.count += self._counted[reason] - before[reason]
         ofproto, kernel = self._switch.ofproto, self._kernel
         kernel.fragments.count(self._tracker.fragments)
-        for number in kernel.upcalls.reclaim_tickets():
+        for number in kernel.upcalls.reclaim_tickets(self._turns_ns[0]):
             count_lost(ofproto, kernel.names.get(number), 1)
+        self._turns_ns.append(time.monotonic_ns())
         if increased & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
             for number, name in kernel.names.items():
                 count_lost(ofproto, name, kernel.ports[number].lost.take())

@@ -30,7 +30,6 @@ _KEPT_TICKETS: Final = 512
 """The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into several upcalls
 with the same ticket.
 """
-_LOST_AFTER_NS: Final = 10_000_000_000
 _READ_AT_ONCE: Final = 512
 """The maximum number of upcalls read in one batch. The upcall TAP device is a FIFO, so it is drained into the scheduler's fair queues."""
 _PROTOCOL: Final = int(Reason.UPCALL_PROTOCOL)
@@ -93,7 +92,7 @@ class Upcalls:
         self._unserved: set[Upcall] = set()
         """The upcalls that refer to an action, from `read` until `note_served`."""
         self._sent = 0
-        self.reclaim_tickets(0)
+        self.reclaim_tickets(time.monotonic_ns())
         for backlogs in (self._ports, self._urgent, self._destinations):
             backlogs.clear()
 
@@ -158,13 +157,13 @@ class Upcalls:
             self._ports.refund(served.port, cost)
         self._destinations.refund(served.destination, cost)
 
-    def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
-        """Free the tickets of upcalls whose frames have not arrived within `age_ns`, and return their input ports. A late frame is
-        ignored.
+    def reclaim_tickets(self, until_ns: int) -> list[int]:
+        """Free the tickets that were taken until `until_ns` and whose frames have not arrived, and return their input ports. A late frame
+        is ignored.
         """
-        until, ports = time.monotonic_ns() - age_ns, []
+        ports = []
         for number, sent_ns in self._unread_tickets():
-            if sent_ns <= until:
+            if sent_ns <= until_ns:
                 lost = self._ticket(number)
                 ports.append(lost.port)
                 self.refund(lost, upcall.cost_of(lost.rest))
