@@ -7,6 +7,7 @@ import logging
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.core.value import replace
+from pyovn.openflow.addition_runs import BUNDLE_ADD_TYPE, AdditionRun, read_run
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import normalized
@@ -17,7 +18,7 @@ from pyovn.openflow.messages.flow_parts import ALL_TABLES
 from pyovn.openflow.messages.packets import PACKET_IN_FORMS, SetPacketInFormat
 from pyovn.openflow.messages.session import EchoReply, EchoRequest, FlowAge, FlowModTableId, Hello, SetFlowFormat
 from pyovn.openflow.text.message_text import format_bytes
-from pyovn.openflow.versions import OF10, OF11, OF12, VERSIONS
+from pyovn.openflow.versions import OF10, OF11, OF12, OF14, VERSIONS
 from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, State
 
 TYPE_CHECKING = False
@@ -72,6 +73,7 @@ class Connection:
         self._loose = 0
         """The number of messages queued since the last `_join`."""
         self._buffer = bytearray()
+        self._reads_runs = False
         self._listening = False
         """False after this end has closed the session: later input is ignored."""
         self._hello_by = NEVER
@@ -106,6 +108,10 @@ class Connection:
 
     def probe_every(self, setting: str) -> None:
         self._reconnect.probe_every(setting)
+
+    def read_runs(self) -> None:
+        """Deliver consecutive additions of flows to a bundle as one `AdditionRun`. Only the switch expects that."""
+        self._reads_runs = True
 
     def release(self) -> None:
         """End the session for good, after its stream was closed. The channel then no longer refers to this connection, so both can be
@@ -230,6 +236,7 @@ class Connection:
     def _read(self) -> None:
         """Process the complete messages in the receive buffer, and keep any incomplete rest."""
         buffer, at = self._buffer, 0
+        data = b""
         while len(buffer) - at >= HEADER_SIZE:
             size = buffer[at + 2] << 8 | buffer[at + 3]
             if size < HEADER_SIZE:
@@ -237,6 +244,14 @@ class Connection:
                 return
             if len(buffer) - at < size:
                 break
+            if buffer[at + 1] == BUNDLE_ADD_TYPE and self._reads_runs and self.version >= OF14:
+                data = data or bytes(buffer)
+                found = read_run(data, at, self.version)
+                if found is not None:
+                    run, frames = found
+                    self._deliver_run(run, frames)
+                    at += sum(map(len, frames))
+                    continue
             self._process(bytes(buffer[at : at + size]))
             if not self._listening:
                 return
@@ -296,12 +311,29 @@ class Connection:
             case FlowModTableId(enabled):
                 self._names_tables = enabled
             case _:
-                if len(self._recent) >= _REMEMBERED and not self.channel.inbox:
-                    self._recent, self._earlier = {}, self._recent
+                self._forget_old_requests()
                 self._recent[xid] = data[:QUOTED]
                 if isinstance(message, FlowMod) and self.version < OF12:
                     message = self._with_implied_defaults(message)
                 self.channel.inbox.append((xid, message))
+
+    def _deliver_run(self, run: AdditionRun, frames: list[bytes]) -> None:
+        RECEIVED.count += len(frames)
+        if self._is_logged:
+            for frame in frames:
+                self._show("received", frame)
+        elif self.tap:
+            # The tap gets the messages of a run in one piece.
+            self.tap(b"".join(frames))
+        self._forget_old_requests()
+        for (xid, _), frame in zip(run.flows, frames):
+            self._recent[xid] = frame[:QUOTED]
+        first_xid = run.flows[0][0]
+        self.channel.inbox.append((first_xid, run))
+
+    def _forget_old_requests(self) -> None:
+        if len(self._recent) >= _REMEMBERED and not self.channel.inbox:
+            self._recent, self._earlier = {}, self._recent
 
     def _with_implied_defaults(self, message: FlowMod) -> FlowMod:
         """Fill in the table and flags that OpenFlow 1.0 or 1.1 implies for a flow_mod, and normalize its match."""

@@ -14,11 +14,11 @@ from pyovn.packet.flow import empty_flow
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bits import unpacked
 from pyovn.vswitch.model.classifier import Classifier
-from pyovn.vswitch.model.rule import Rule, conjunctions_of
+from pyovn.vswitch.model.rule import Rule
 
 
 def rule(match: str, priority: int, actions: Actions = ()) -> Rule:
-    return Rule(0, parse_match(match), priority, actions, conjunctions=conjunctions_of(actions))
+    return Rule(0, parse_match(match), priority, actions)
 
 
 def table(*rules: Rule) -> Classifier:

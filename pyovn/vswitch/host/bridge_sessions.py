@@ -87,6 +87,7 @@ class Sessions:
 
     def _accept(self, bridge: str, stream: ByteStream) -> None:
         connection = Connection.accepted(self._switch.versions(bridge))
+        connection.read_runs()
         link = Link(self._process.network, connection)
         session = self._switch.attach(bridge, connection.channel)
         _follow_link(session, link)
@@ -160,6 +161,7 @@ class Sessions:
             self._listen(wanted.bridge, wanted.target, remote)
             return
         connection = Connection.dialling(remote, wanted.inactivity_probe_ms / 1000, self._switch.versions(wanted.bridge))
+        connection.read_runs()
         connection.tap = lambda data: self._copy(wanted.bridge, data, of_controller=True)
         link = self._process.link(connection)
         session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from types import NoneType
-from typing import Any, NamedTuple, TypeAlias
+from dataclasses import dataclass
+from typing import Any, NamedTuple, TypeAlias, final
 
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports
@@ -60,33 +59,34 @@ class Visibility:
 IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible=False, stays=False)
 
 
-@dataclass(eq=False)
+@final
 class Rule:
     """An OpenFlow flow. Times are seconds on the event loop's clock; timeouts are in seconds, with 0 for none."""
 
-    table: int
-    match: Match
-    priority: int
-    actions: Actions
-    cookie: int = 0
-    idle_timeout: int = 0
-    hard_timeout: int = 0
-    flags: int = 0
-    importance: int = 0
-    created: float = 0.0
-    modified: float = 0.0
-    used: float = 0.0
-    packets: int = 0
-    bytes: int = 0
-    visibility: Visibility = IN_EFFECT
-    replacement: Rule | None = None
-    """The flow that has replaced this one. It takes over the counters, including the packets that the kernel reports later."""
-    conjunctions: tuple[Conjunction, ...] = ()
-    """The conjunctive matches of which the flow is a clause. Such a flow never matches by itself."""
-    uses: tuple[Use, ...] = ()
-    link: Any = field(default_factory=NoneType, init=False)
-    steps: Any = field(default_factory=NoneType, init=False)
-    """With `link`, the prepared forms of the actions (`xlate/loads.py`, `xlate/steps.py`), from the flow's first hit on."""
+    def __init__(self, table: int, match: Match, priority: int, actions: Actions, cookie: int = 0, *, now: float = 0.0) -> None:
+        self.table = table
+        self.match = match
+        self.priority = priority
+        self.actions = actions
+        self.cookie = cookie
+        self.idle_timeout = 0
+        self.hard_timeout = 0
+        self.flags = 0
+        self.importance = 0
+        self.created = now
+        self.modified = now
+        self.used = now
+        self.packets = 0
+        self.bytes = 0
+        self.visibility = IN_EFFECT
+        self.replacement: Rule | None = None
+        """The flow that has replaced this one. It takes over the counters, including the packets that the kernel reports later."""
+        self.conjunctions = conjunctions_of(actions)
+        """The conjunctive matches of which the flow is a clause. Such a flow never matches by itself."""
+        self.uses: tuple[Use, ...] = ()
+        self.link: Any = None
+        self.steps: Any = None
+        """With `link`, the prepared forms of the actions (`xlate/loads.py`, `xlate/steps.py`), from the flow's first hit on."""
 
     @property
     def removed(self) -> bool:

@@ -9,6 +9,7 @@ from pyovn.core.budget import Steps, finish
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.actions.check import check_actions
+from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import FlowMod, Message
 from pyovn.openflow.references import check_option, options_of
@@ -20,6 +21,7 @@ from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.sessions.notices import flows_changed, forward_request, port_changed
 from pyovn.vswitch.sessions.packets import check_packet, send_packet
 from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
+from pyovn.vswitch.tables.additions import Additions
 from pyovn.vswitch.tables.flow_mods import check_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
 from pyovn.vswitch.tables.transaction import Transaction
@@ -53,6 +55,8 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
         return flow_mod(transaction, message)
+    if isinstance(message, AdditionRun):
+        return _apply_run(call, Additions(transaction), message)
     if isinstance(message, of.GroupMod):
         return group_mod(transaction, message)
     if isinstance(message, of.MeterMod):
@@ -70,6 +74,8 @@ def _complete(call: Call, message: Any) -> None:
     """Apply the externally visible part of a request. This runs only after all parts that may fail have succeeded."""
     if isinstance(message, FlowMod):
         call.session.flow_mods.count(message.command, call.now)
+    elif isinstance(message, AdditionRun):
+        call.session.flow_mods.count(of.FlowCommand.ADD, call.now, len(message.flows))
     elif isinstance(message, of.PacketOut):
         send_packet(call, message)
     elif isinstance(message, of.PortMod):
@@ -128,7 +134,21 @@ def _add(call: Call, message: of.BundleAdd) -> None:
     bundle.has_packets |= isinstance(message.message, of.PacketOut)
 
 
-def _continue(call: Call, bundle: OpenBundle, message: of.BundleAdd | of.BundleControl) -> None:
+def accepts_run(session: Session, run: AdditionRun) -> bool:
+    """Whether `_add` would accept each message of a run."""
+    bundle = session.bundles.get(run.bundle_id)
+    if bundle is None:
+        return True
+    return not bundle.closed and bundle.flags == run.flags
+
+
+def _add_run(call: Call, run: AdditionRun) -> None:
+    bundle = call.session.bundles.pop(run.bundle_id, None) or OpenBundle(run.flags, call.xid, call.now)
+    _continue(call, bundle, run)
+    bundle.messages.append((call.xid, run))
+
+
+def _continue(call: Call, bundle: OpenBundle, message: of.BundleAdd | AdditionRun | of.BundleControl) -> None:
     if bundle.closed:
         raise OpenFlowError(Fault.OFPBFC_BUNDLE_CLOSED, f"bundle {message.bundle_id} is closed")
     _check_flags(bundle, message.flags)
@@ -158,13 +178,29 @@ def _commit(call: Call, bundle: OpenBundle) -> Steps:
 
 
 def _apply_all(call: Call, transaction: Transaction, bundle: OpenBundle) -> Steps:
+    additions = Additions(transaction)
     for xid, message in bundle.messages:
-        try:
-            yield from _apply(call, transaction, message)
-        except OpenFlowError as refused:
-            call._replace(xid=xid).reply(of.Error.of(refused.fault))
-            raise OpenFlowError(Fault.OFPBFC_MSG_FAILED, "a message of the bundle failed") from refused
+        if isinstance(message, AdditionRun):
+            yield from _apply_run(call, additions, message)
+        else:
+            yield from _apply_member(call, transaction, xid, message)
         yield
+
+
+def _apply_run(call: Call, additions: Additions, run: AdditionRun) -> Steps:
+    for xid, flow in run.flows:
+        if not additions.add_if_plain(flow):
+            yield from _apply_member(call, additions.transaction, xid, flow)
+            yield
+
+
+def _apply_member(call: Call, transaction: Transaction, xid: int, message: Message) -> Steps:
+    """Apply one message of a bundle. If it fails, it gets its own error before the commit does."""
+    try:
+        yield from _apply(call, transaction, message)
+    except OpenFlowError as refused:
+        call._replace(xid=xid).reply(of.Error.of(refused.fault))
+        raise OpenFlowError(Fault.OFPBFC_MSG_FAILED, "a message of the bundle failed") from refused
 
 
 def expire_bundles(session: Session, unused_since: float) -> bool:
@@ -179,5 +215,6 @@ HANDLERS: Handlers = {
     **dict.fromkeys((FlowMod, of.GroupMod, of.MeterMod, of.PortMod), _change),
     of.BundleControl: _control,
     of.BundleAdd: _add,
+    AdditionRun: _add_run,
     Committed: _confirm,
 }

@@ -9,6 +9,7 @@ from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
 from pyovn.openflow import message as of
+from pyovn.openflow.addition_runs import AdditionRun
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
@@ -89,7 +90,14 @@ def _take_turn(agent: Agent, session: Session) -> None:
         if queue is session.waiting and _must_wait(agent, session):
             return
         xid, message = queue.popleft()
-        RECEIVED.count += 1
+        if not isinstance(message, AdditionRun):
+            RECEIVED.count += 1
+        elif bundles.accepts_run(session, message):
+            RECEIVED.count += len(message.flows)
+        else:
+            # Each message must get its own answer.
+            queue.extendleft(reversed(message.messages()))
+            continue
         if bridge is not None:
             steps = _handle(Call(agent, session, bridge, xid, session.epoch), message)
             if not budget.run(steps):

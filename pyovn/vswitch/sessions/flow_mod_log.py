@@ -30,11 +30,11 @@ class FlowModLog:
     quiet_until: float = 0.0
     due: float = NEVER
 
-    def count(self, command: FlowCommand, now: float) -> None:
+    def count(self, command: FlowCommand, now: float, times: int = 1) -> None:
         """Count an executed command, and schedule a log line."""
         if not self.commands:
             self.since, self.due = now, max(now + DELAY_S, self.quiet_until)
-        self.commands[command] += 1
+        self.commands[command] += times
 
     def write(self, name: str, now: float) -> None:
         """Log the commands, if there were any."""

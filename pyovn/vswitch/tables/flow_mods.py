@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import replace
 
 from pyovn.core.budget import Steps, finish
 from pyovn.core.value import replace as replace_value
@@ -19,7 +18,7 @@ from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
 from pyovn.vswitch.model.flow_table import TableSettings, to_evict
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
-from pyovn.vswitch.model.rule import FlowChange, Rule, Use, conjunctions_of, leads_to, uses_of
+from pyovn.vswitch.model.rule import FlowChange, Rule, Use, leads_to, uses_of
 from pyovn.vswitch.tables.transaction import Transaction
 
 _SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS))
@@ -79,11 +78,9 @@ def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
 
 def _add(transaction: Transaction, command: FlowMod) -> None:
     table, flags, now = table_of(transaction.bridge, command.table), int(command.flags), transaction.now
-    rule = Rule(
-        command.table, command.match, command.priority, command.actions, command.cookie,
-        command.idle_timeout, command.hard_timeout, flags, command.importance, created=now, modified=now, used=now,
-        conjunctions=conjunctions_of(command.actions), uses=checked_uses(transaction, command.actions),
-    )  # fmt: skip
+    rule = Rule(command.table, command.match, command.priority, command.actions, command.cookie, now=now)
+    _take_settings(rule, command)
+    rule.uses = checked_uses(transaction, command.actions)
     old = next(filter(transaction.has, classifier.find(table, command.match, command.priority)), None)
     if old is not None:
         # Pass on the counters: a flow that replaces another inherits them (OpenFlow 1.3.5, 6.4).
@@ -94,6 +91,13 @@ def _add(transaction: Transaction, command: FlowMod) -> None:
     transaction.add(rule)
     if transaction.bridge.is_monitored:
         transaction.journal.append(FlowChange(FlowEvent.ADDED, rule))
+
+
+def _take_settings(rule: Rule, source: FlowMod | Rule) -> None:
+    rule.idle_timeout = source.idle_timeout
+    rule.hard_timeout = source.hard_timeout
+    rule.flags = int(source.flags)
+    rule.importance = source.importance
 
 
 def _evict(transaction: Transaction, table: int) -> None:
@@ -136,10 +140,12 @@ def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[Use, ...]) -> None:
-    new = replace(
-        old, actions=command.actions, conjunctions=conjunctions_of(command.actions), uses=uses, modified=transaction.now,
-        cookie=old.cookie if command.new_cookie is None else command.new_cookie, packets=0, bytes=0, replacement=None,
-    )  # fmt: skip
+    cookie = old.cookie if command.new_cookie is None else command.new_cookie
+    new = Rule(old.table, old.match, old.priority, command.actions, cookie, now=transaction.now)
+    _take_settings(new, old)
+    new.uses = uses
+    new.created = old.created
+    new.used = old.used
     if transaction.bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
         transaction.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
     transaction.remove(old, None if int(command.flags) & _RESET_COUNTS else new)
