@@ -36,8 +36,20 @@ print(hashlib.sha256(data).hexdigest())
 """
 
 
+COMPILED_PROGRAMS = {}
+"""The files with the eBPF programs that the first switch of this test run has compiled. A switch rejects those that do not fit it."""
+
+
 class Veths(Lab):
     """A test host whose guests are attached by veth pairs. The host's end of each is a port of br0."""
+
+    def start(self, host):
+        """Start a host's daemons. They compile no eBPF programs, unless they are the first."""
+        super().start(host)
+        for name, content in COMPILED_PROGRAMS.items():
+            file = self.folder / host / name
+            file.touch(0o600)
+            file.write_bytes(content)
 
     def guest(self, host, name, address, *columns):
         """Create a guest namespace with the device `eth0`. `columns` are settings for its Port row."""
@@ -68,6 +80,8 @@ def veths(tmp_path):
         lab.namespace("a")
         lab.start("a")
         lab.vsctl("a", "add-br", "br0")
+        for file in (tmp_path / "a").glob("ebpf-*.cache"):
+            COMPILED_PROGRAMS.setdefault(file.name, file.read_bytes())
         yield lab
     finally:
         lab.stop()
