@@ -24,7 +24,7 @@ from pyovn.vswitch.host.bridge_sessions import Sessions
 from pyovn.vswitch.sessions.session import OpenBundle, Session
 from tests.vswitch.board import make_board, parse_rule
 from tests.vswitch.host.test_dummy import Host
-from tests.waiting import PATIENCE_S
+from tests.waiting import PATIENCE_S, eventually
 
 
 def session(host):
@@ -151,10 +151,12 @@ def test_ended_session_and_its_open_bundle_are_freed_without_the_garbage_collect
 
         def run_until(condition):
             def has_happened():
+                # Leave the loop each time, because its variables refer to the last task that it ran.
+                loop.run(lambda: True)
                 board.switch.tick(board.now)
                 return condition()
 
-            assert loop.run(has_happened, PATIENCE_S)
+            eventually(has_happened)
 
         if ending == "controller is removed":
             listener.bind(f"{tmp_path}/controller")
