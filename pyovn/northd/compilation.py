@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.core.caches import TURNOVER
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Allotments
-from pyovn.northd.contents import COLLECTIONS, MEMBERS
+from pyovn.northd.contents import COLLECTIONS, MEMBERS, FlowCollections
 from pyovn.northd.southbound.ageing import DEADLINES, Deadlines
 from pyovn.northd.southbound.flow_table import FlowTable
 from pyovn.northd.southbound.global_rows import progress
@@ -21,11 +21,12 @@ from pyovn.schemas import sb
 
 class Compilation:
     """The assigned numbers, and the desired and the existing southbound rows. The query engine must have been fed all rows that
-    `southbound` has.
+    `southbound` has. Of the logical flows, only those of `collections` are generated.
     """
 
-    def __init__(self, db: Engine, southbound: Store) -> None:
+    def __init__(self, db: Engine, southbound: Store, collections: FlowCollections = COLLECTIONS) -> None:
         db.rewind()
+        self._collections = collections
         self._db = db
         self.southbound = southbound
         self.reconciler = Reconciler(row for table in KEY_OF for row in southbound.rows(table).values())
@@ -50,8 +51,9 @@ class Compilation:
             self.allotments.allot()
             self.reconciler.want(db.take(ROWS))
         with stopwatches.FLOWS:
-            self.flows.move(db.take(MEMBERS))
-            for collection in COLLECTIONS:
+            if self._collections:
+                self.flows.move(db.take(MEMBERS))
+            for collection in self._collections:
                 difference = db.take(collection)
                 self.flows.want(difference)
                 TURNOVER.note(len(difference.lost), lambda: len(self.southbound.rows(sb.LogicalFlow)))

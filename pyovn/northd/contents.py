@@ -77,7 +77,8 @@ from pyovn.northd.switch import (
 from pyovn.northd.switch.acl_policy import APPLIED, Applied, member_by_group
 from pyovn.northd.switch.traits import Filtering, Switching, filtering, switching
 from pyovn.northd.topology import Router, RouterPort, Switch, SwitchPort
-from pyovn.query import Engine, bag, each, index
+from pyovn.query import Each, Engine, bag, each, index
+from pyovn.query.declared import Cross
 from pyovn.schemas.nb import (
     NAT,
     ForwardingGroup,
@@ -431,8 +432,22 @@ _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits
 COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
 """The flows that many switches or routers share, because they depend only on a few properties (`Switching`, `Filtering`, `Routing`)."""
 
-COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
+FlowCollections = tuple[Each[Placed] | Cross[Placed], ...]
+
+COLLECTIONS: FlowCollections = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
 """Every collection of logical flows; together they are the desired contents of the Logical_Flow table."""
+
+_OF_PORTS = (switch_port_flows, router_port_flows)
+_OTHER_FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS if unit not in _OF_PORTS))
+
+WITHOUT_PORTS: FlowCollections = (_OTHER_FLOWS, *COLLECTIONS[1:])
+"""`COLLECTIONS` without the flows that each port adds to its own switch or router, for a copy that compiles these on demand."""
+
+
+def flows_of_ports(switch_ports: Each[str], router_ports: Each[str]) -> Each[Placed]:
+    """The collection of the flows that `WITHOUT_PORTS` lacks, for the ports with these UUIDs."""
+    return bag((switch_ports, _sampled(switch_port_flows)), (router_ports, _sampled(router_port_flows)))
+
 
 MEMBERS = each(
     (LogicalSwitch, load_balancers.members_of_switch),

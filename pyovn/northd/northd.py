@@ -18,6 +18,7 @@ from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Fed
 from pyovn.northd.allotted import Report, WithdrawnTag
 from pyovn.northd.compilation import Compilation
+from pyovn.northd.contents import COLLECTIONS
 from pyovn.northd.flow import Problem
 from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.northd.southbound.fail_closed import fail_closed
@@ -89,6 +90,8 @@ class Northd:
         self._now_wall_ms = 0
         """The time of the last tick, by the event loop's clock and by the wall clock."""
         self.paused = False
+        self.collections = COLLECTIONS
+        """The logical flows to write. A tool that needs fewer in its copy of the databases sets this before the first tick."""
         self.transactions = 0
         """The number of transactions sent."""
         self.rounds = 0
@@ -223,7 +226,7 @@ class Northd:
         """Update the wanted southbound rows from the changes read so far."""
         with stopwatches.COMPILATION:
             if self._compilation is None:
-                self._compilation = Compilation(self.db, self.sb)
+                self._compilation = Compilation(self.db, self.sb, self.collections)
             self._compilation.compile()
         return self._compilation
 

@@ -137,6 +137,7 @@ def examined(rows: list[Change], southbound_changes: list[Change], notes: list[s
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
+    northd.collections = ()
     northd.tick(0.0)
     hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap, Origin)))
     if release := newer_release_in((fetch_in(copy), fetch_in(hosts))):

@@ -73,10 +73,10 @@ def _search(store: Store, table: type[T], condition: list[Any]) -> list[T]:
         return [rows[value]] if value in rows else []
     if function == "==" and not isinstance(value, list | dict):
         return list(store.find(table, column, value))
-    return list(filter(_selector(condition), rows.values()))
+    return list(filter(selector(condition), rows.values()))
 
 
-def _selector(condition: list[Any]) -> Callable[[Table], bool]:
+def selector(condition: list[Any]) -> Callable[[Table], bool]:
     """The test of whether a row meets a condition with `==` or `includes`, whose value is an atom, a set or a map."""
     if not condition:
         return lambda row: True
@@ -131,7 +131,7 @@ def undone(fetch: Fetch, changes: Iterable[Change]) -> Fetch:
     def fetch_old(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         old, results = changed.get(table, {}), []
         for condition, rows in zip(conditions, fetch(table, conditions, columns)):
-            is_selected = _selector(condition)
+            is_selected = selector(condition)
             earlier = [row for row in old.values() if row and is_selected(row)]
             results.append([row for row in rows if row.uuid not in old] + earlier)
         return results

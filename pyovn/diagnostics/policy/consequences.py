@@ -72,7 +72,7 @@ def consequences(
 ) -> Consequences:
     """Compare the networks before and after the change. `known` are the problems before it; with None, problems are not compared."""
     networks = preview.networks()
-    flows = flow_difference(networks, preview.southbound)
+    flows = flow_difference(networks, preview.southbound, preview.is_compiled)
     comparison = Comparison(networks, preview.southbound, flows, servers)
     comparison.follow(max_steps, unusual=unusual)
     listed = (

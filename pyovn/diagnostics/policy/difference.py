@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
@@ -24,6 +24,7 @@ from pyovn.diagnostics.policy.scope import ALL_PAIRS, Pairs, Scope
 from pyovn.diagnostics.policy.unusual import only_in
 from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
+from pyovn.diagnostics.reach.flows import LogicalTable, tables_in
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, intersect, spread, subtract, subtract_similar, tidy
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
@@ -67,21 +68,53 @@ class TrafficChange(Value, frozen=True):
     """The VM that gains or loses the traffic, if that is addressed to a VIP or NAT address."""
 
 
-def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change]) -> list[dict[FlowText, set[str]]]:
-    """The lost and the gained flows, each with its datapaths."""
+_FLOW_COLUMNS = "_uuid", "logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids"
+
+
+def flow_difference(
+    networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change], may_repeat_flows: Callable[[str], bool]
+) -> list[dict[FlowText, set[str]]]:
+    """The lost and the gained flows, each with its datapaths. `may_repeat_flows` tells whether a datapath may have a flow in two rows."""
     asked = [["_uuid", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalFlow]
     asked += [["logical_dp_group", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalDPGroup]
-    columns = "_uuid", "logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids"
     before, after = sides = [dict[FlowText, set[str]]() for _ in networks]
     for network, by_flow in zip(networks, sides):
-        for rows in network.southbound.fetch(sb.LogicalFlow, asked, columns):
+        for rows in network.southbound.fetch(sb.LogicalFlow, asked, _FLOW_COLUMNS):
             for row in rows:
-                ids, place = row.external_ids, (row.pipeline == "egress", row.table_id, row.priority)
-                flow = FlowText(*place, FlowIds.stage_name(ids), row.match, row.actions, FlowIds.stage_hint in ids)
                 groups = network.southbound.among(sb.LogicalDPGroup, "_uuid", present(row.logical_dp_group))
-                by_flow.setdefault(flow, set()).update(present(row.logical_datapath), *(group.datapaths for group in groups))
-    both = (before, after), (after, before)
-    return [{flow: only for flow, datapaths in one.items() if (only := datapaths - other.get(flow, set()))} for one, other in both]
+                by_flow.setdefault(_text_of(row), set()).update(present(row.logical_datapath), *(group.datapaths for group in groups))
+    lost = _only_in(before, after, networks[1], may_repeat_flows)
+    gained = _only_in(after, before, networks[0], may_repeat_flows)
+    return [lost, gained]
+
+
+def _text_of(row: sb.LogicalFlow) -> FlowText:
+    ids = row.external_ids
+    is_egress = row.pipeline == "egress"
+    return FlowText(is_egress, row.table_id, row.priority, FlowIds.stage_name(ids), row.match, row.actions, FlowIds.stage_hint in ids)
+
+
+def _only_in(
+    own: dict[FlowText, set[str]], others: dict[FlowText, set[str]], network: ReadNetwork, may_repeat_flows: Callable[[str], bool]
+) -> dict[FlowText, set[str]]:
+    """The flows of `own` on the datapaths on which `network` has them neither in its changed rows, which are `others`, nor in any other."""
+    found = {}
+    for flow, datapaths in own.items():
+        only = datapaths - others.get(flow, set())
+        only -= {datapath for datapath in only if may_repeat_flows(datapath) and _has_flow(network, datapath, flow)}
+        if only:
+            found[flow] = only
+    return found
+
+
+def _has_flow(network: ReadNetwork, datapath: str, flow: FlowText) -> bool:
+    table = tables_in(network).table((datapath, ("egress" if flow.is_egress else "ingress", flow.table)))
+    return (flow.priority, flow.match, flow.actions) in _flows_in(network, table)
+
+
+@remembered
+def _flows_in(network: ReadNetwork, table: LogicalTable) -> set[tuple[int, str, str]]:
+    return {(row.priority, row.match, row.actions) for row in table.all_flows()}
 
 
 class Comparison:

@@ -15,8 +15,10 @@ from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import Dependency, dependencies
-from pyovn.diagnostics.policy.upstream import misread, own_flows
+from pyovn.diagnostics.policy.port_flows import PortFlows
+from pyovn.diagnostics.policy.upstream import misread, own_flows, without_own_flows
 from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.northd.contents import WITHOUT_PORTS
 from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.contents import SHOWN
@@ -53,10 +55,17 @@ class Preview:
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)
+        if compiler is None:
+            self.compiler.collections = WITHOUT_PORTS
         self.compiler.tick(0.0)
+        self._port_flows = None if compiler else PortFlows(self.compiler)
         self.stores = northbound, southbound
-        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`."""
+        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`. The
+        southbound one may lack logical flows, which `fetches` has.
+        """
         compiled = fetch_in(southbound, KEPT_ROWS)
+        if self._port_flows:
+            compiled = self._port_flows.added_to(compiled)
         if self.fork:
             compiled = marked_as_unpatched(compiled, self.fork, is_only_source=lacks_southbound)
         self._compiled = fetch_in(northbound), compiled
@@ -65,14 +74,27 @@ class Preview:
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
         """Unlike `rows`, `northbound` and `southbound` also include the changes made by ovn-northd."""
-        self._own_before = self._own_after = self._own_flows()
-        """The UUIDs of the flows that the network's ovn-northd may lack, before and after the transactions."""
+        self._unread: list[Change] = []
+        """The changes of both databases that ovn-northd has not compiled yet."""
+        self._acls_before = list(northbound.rows(nb.ACL).values())
         northbound.database.listeners.append(lambda committed: self.northbound.extend(committed.changes))
         southbound.database.listeners.append(lambda committed: self.southbound.extend(committed.changes))
+        for store in self.stores:
+            store.database.listeners.append(lambda committed: self._unread.extend(committed.changes))
 
-    def _own_flows(self) -> set[str]:
-        northbound, southbound = self.stores
-        return own_flows(southbound.rows(sb.LogicalFlow).values(), northbound.rows(nb.ACL).values()) if self._may_be_upstream else set()
+    def _acls(self) -> list[nb.ACL]:
+        return list(self.stores[0].rows(nb.ACL).values())
+
+    def _changes_own_flows(self) -> bool:
+        """Whether the transactions add or remove flows that the network's ovn-northd may lack."""
+        changes = [change for change in self.southbound if change.table is sb.LogicalFlow]
+        before = own_flows((change.old for change in changes if isinstance(change.old, sb.LogicalFlow)), self._acls_before)
+        after = own_flows((change.new for change in changes if isinstance(change.new, sb.LogicalFlow)), self._acls())
+        return before != after
+
+    def is_compiled(self, datapath: str) -> bool:
+        """Whether the flows of a datapath's ports have been compiled on demand. Another row may then have the same flow as one of them."""
+        return self._port_flows is not None and self._port_flows.is_compiled(datapath)
 
     @property
     def fetches(self) -> tuple[Fetch, Fetch]:
@@ -80,8 +102,8 @@ class Preview:
         return self._fetches(as_upstream=self._is_upstream)
 
     def _fetches(self, *, as_upstream: bool) -> tuple[Fetch, Fetch]:
-        hidden = {*self._overwritten_bindings(), *(self._own_after if as_upstream else ())}
-        return self._compiled[0], hiding(self._compiled[1], hidden)
+        southbound = hiding(self._compiled[1], set(self._overwritten_bindings()))
+        return self._compiled[0], without_own_flows(southbound, self._acls()) if as_upstream else southbound
 
     def _overwritten_bindings(self) -> Iterator[str]:
         """The MAC bindings for addresses that OVN starts to answer for, or announces with another MAC address. Routers will learn the
@@ -125,9 +147,13 @@ class Preview:
         return bool(updates)
 
     def _compile(self) -> None:
+        if self._port_flows:
+            self._port_flows.before(self._unread)
         self.compiler.tick(0.0)
+        if self._port_flows:
+            self.southbound += self._port_flows.after()
+        self._unread.clear()
         self.northbound, self.southbound = _net(self.northbound), _net(self.southbound)
-        self._own_after = self._own_flows()
 
     def problems(self) -> set[Problem]:
         """The findings of `ovn-nbctl problems`, except for unclaimed gateways, because a copy has no hosts that could claim them."""
@@ -143,7 +169,7 @@ class Preview:
             found += dict.fromkeys(self._not_understood())
         if self.fork:
             found += self._options_of_fork()
-        if self._own_before != self._own_after and not self._is_upstream:
+        if self._may_be_upstream and not self._is_upstream and self._changes_own_flows():
             found.append(Dependency("Logical_Flow", "table", "", _ONLY_PYOVN))
         return found
 
@@ -172,11 +198,16 @@ class Preview:
 
     def upstream_networks(self) -> tuple[ReadNetwork, ReadNetwork] | None:
         """Like `networks`, with upstream's flows. None unless they differ from pyovn's and either ovn-northd may be running."""
-        return self._networks(as_upstream=True) if (self._own_before or self._own_after) and not self._is_upstream else None
+        if self._is_upstream or not self._may_be_upstream:
+            return None
+        (flows,) = self._compiled[1](sb.LogicalFlow, [[]], sb.LogicalFlow.__columns__)
+        return self._networks(as_upstream=True) if own_flows(flows, self._acls()) or self._changes_own_flows() else None
 
     def _networks(self, *, as_upstream: bool) -> tuple[ReadNetwork, ReadNetwork]:
         indexes, (northbound, southbound) = RowListCache(KEPT_ROWS), map(undone, self._compiled, (self.northbound, self.southbound))
-        before = ReadNetwork(northbound, hiding(southbound, self._own_before if as_upstream else ()), indexes=indexes, outside=self.outside)
+        if as_upstream:
+            southbound = without_own_flows(southbound, self._acls_before)
+        before = ReadNetwork(northbound, southbound, indexes=indexes, outside=self.outside)
         after = ReadNetwork(*self._fetches(as_upstream=as_upstream), indexes=indexes, outside=self.outside)
         after.end_number, after.spoofer_number = before.end_number, before.spoofer_number
         return before, after

@@ -7,15 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
+from typing import Any, TypeVar, cast
 
 from pyovn.catalogue.upstream import Difference
+from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import PORT, Dependency
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
 
+T = TypeVar("T", bound=Table)
 OWN_FLOWS = frozenset(flow for difference in Difference for flow in difference.own_flows)
 """The stage names and priorities of the flows that only pyovn's ovn-northd makes."""
 _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
@@ -23,13 +27,31 @@ _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
 
 def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[str]:
     """The UUIDs of the flows that upstream's ovn-northd does not make, including those of `Difference.FUNCTION_GROUP`."""
-    ignored = {acl.uuid[:8] for acl in acls if acl.network_function_group and acl.action in ("drop", "reject")}
-    return {
-        flow.uuid
-        for flow in flows
-        if (flow.priority in _PRIORITIES and (FlowIds.stage_name(flow.external_ids), flow.priority) in OWN_FLOWS)
-        or (ignored and FlowIds.stage_hint(flow.external_ids) in ignored)
-    }
+    ignored = _ignored_hints(acls)
+    return {flow.uuid for flow in flows if _is_own(flow, ignored)}
+
+
+def without_own_flows(southbound: Fetch, acls: Iterable[nb.ACL]) -> Fetch:
+    """A copy of the southbound database without its `own_flows`. Its rows must have all columns."""
+    ignored = _ignored_hints(acls)
+
+    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        results = southbound(table, conditions, columns)
+        if table is not sb.LogicalFlow:
+            return results
+        return [[row for row in rows if not _is_own(cast("sb.LogicalFlow", row), ignored)] for rows in results]
+
+    return fetch
+
+
+def _ignored_hints(acls: Iterable[nb.ACL]) -> set[str]:
+    return {acl.uuid[:8] for acl in acls if acl.network_function_group and acl.action in ("drop", "reject")}
+
+
+def _is_own(flow: sb.LogicalFlow, ignored_hints: set[str]) -> bool:
+    if flow.priority in _PRIORITIES and (FlowIds.stage_name(flow.external_ids), flow.priority) in OWN_FLOWS:
+        return True
+    return bool(ignored_hints) and FlowIds.stage_hint(flow.external_ids) in ignored_hints
 
 
 def misread(before: ReadNetwork, after: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:

@@ -111,6 +111,9 @@ class LogicalTable:
             keyed += (flow for name in groups_of(at, flows) for flow in flows[name])
         return sorted(keyed + listed, key=precedence) if keyed else listed
 
+    def all_flows(self) -> Iterator[sb.LogicalFlow]:
+        return (flow for part in self._parts for flow in part.flows.values())
+
     def any_uuid(self) -> str:
         """The uuid of one of the flows; empty if there is none."""
         return next((uuid for part in self._parts for uuid in part.flows), "")

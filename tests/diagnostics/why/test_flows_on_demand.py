@@ -3,11 +3,23 @@
 from __future__ import annotations
 
 import json
+import shlex
+from io import StringIO
+from itertools import count
+from random import Random
 
 import pytest
 
+from pyovn.cli import nbctl
+from pyovn.cli.copies import scratch
+from pyovn.cli.why.remedy import PreviewClient
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.policy.difference import flow_difference
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.northd.northd import Northd
+from pyovn.northd.southbound.flow_table import FlowTable
 from pyovn.ovsdb.foreign import rows_in_database
 from pyovn.ovsdb.row import columns_of, tables_of
 from pyovn.ovsdb.storage import database_file
@@ -15,7 +27,10 @@ from pyovn.ovsdb.storage.log import encode
 from pyovn.programs.client.database_copy import CopyError, read_database, read_records
 from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
+from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
+from tests.diagnostics.reach.clouds import plan_cloud
 from tests.diagnostics.why.test_releases import DATA, RELEASES, unpacked
+from tests.diagnostics.why.test_scope import END, FIRST, changed, random_change, tenants
 
 NEW_FLOW = "00000000-0000-4000-8000-000000000001"
 MISSING = "00000000-0000-4000-8000-000000000002"
@@ -89,13 +104,16 @@ def test_question_decodes_only_the_flows_of_its_path(tmp_path, decoded):
     assert 0 < len(decoded) < len(southbound.rows(sb.LogicalFlow))
 
 
-def test_graph_and_problems_decode_no_flows(files, decoded, monkeypatch):
+def test_graph_and_problems_decode_and_compile_no_flows(files, decoded, monkeypatch):
+    compiled = []
+    monkeypatch.setattr(FlowTable, "want", lambda self, difference: compiled.append(difference))
     monkeypatch.setattr(inspection.gc, "disable", lambda: None)
     options = [f"--nb={files[0]}", f"--sb={files[1]}"]
     decoded.clear()
     assert graph.main(options) == 0
     assert inspection.problems(options) == 0
     assert not decoded
+    assert not compiled
 
 
 @pytest.mark.parametrize(
@@ -134,3 +152,72 @@ def test_flow_with_a_repeated_key_ends_the_question_with_one_line(tmp_path, caps
     assert output.out == ""
     assert output.err.count("\n") == 1
     assert "sb.db: table Logical_Flow" in output.err
+
+
+def flows_in(fetch):
+    """Each flow of a southbound database, once for each of its datapaths."""
+    groups = {row.uuid: row.datapaths for row in fetch(sb.LogicalDPGroup, [[]], ())[0]}
+    found = set()
+    for row in fetch(sb.LogicalFlow, [[]], ())[0]:
+        columns = row.pipeline, row.table_id, row.priority, row.match, row.actions, row.controller_meter, row.flow_desc
+        for datapath in groups.get(row.logical_dp_group, [row.logical_datapath]):
+            found.add((datapath, *columns, tuple(sorted(row.tags.items()))))
+    return found
+
+
+def with_all_flows(northbound):
+    """A preview whose ovn-northd writes all flows, as one in a fork of the daemon does."""
+    stores = northbound.database(nb, ""), scratch(sb)
+    compiler = Northd(*stores)
+    compiler.tick(0.0)
+    return Preview(*stores, compiler)
+
+
+def assert_same_as_with_all_flows(northbound, commands):
+    previews = Preview(northbound.database(nb, ""), scratch(sb)), with_all_flows(northbound)
+    results = []
+    for preview in previews:
+        for number, command in enumerate(commands):
+            # Give new rows the same UUIDs in both previews.
+            preview.stores[0].database.new_uuid = map(f"f{number}{{:06x}}-0000-4000-8000-000000000000".format, count()).__next__
+            nbctl.run(shlex.split(command), {}, out=StringIO(), err=StringIO(), connect=lambda _, preview=preview: PreviewClient(preview))
+        networks = preview.networks()
+        difference = flow_difference(networks, preview.southbound, preview.is_compiled)
+        results.append((difference, [flows_in(network.southbound.fetch) for network in networks]))
+    assert results[0] == results[1], commands
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        ["acl-del s1"],
+        ["acl-add public to-lport 1 tcp allow-related"],
+        ["pg-add both vm1-2 vm2-2", "acl-del s1", "acl-add both to-lport 1 tcp allow-related"],
+        ["acl-del s2", "lsp-del vm1-2"],
+        ["lr-del r1 -- ls-del s1"],
+        ["ls-add new -- lsp-add new vm -- lsp-set-addresses vm '02:00:00:00:00:09 10.9.9.9'"],
+        ["lr-nat-del r1 snat"],
+    ],
+    ids=" / ".join,
+)
+def test_preview_has_the_same_flows_as_if_all_were_compiled_at_once(commands):
+    assert_same_as_with_all_flows(tenants(2), commands)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(int(FIRST), int(END) + 3))
+def test_random_changes_give_the_same_flows_as_if_all_were_compiled_at_once(seed):
+    northbound = Northbound(" -- ".join(plan_cloud(seed).commands))
+    random = Random(seed)
+    holders = [*northbound.store.rows(nb.PortGroup).values(), *northbound.store.rows(nb.LogicalSwitch).values()]
+    assert_same_as_with_all_flows(northbound, [f"acl-del {row.name}" for row in holders if row.acls])
+    assert_same_as_with_all_flows(northbound, [random_change(northbound, random) for _ in range(3)])
+
+
+def test_preview_of_an_acl_compiles_the_ports_of_no_other_tenant():
+    command = "acl-add s1 to-lport 3 'outport == \"vm1-3\" && ip4.src == 10.0.1.2 && tcp.dst == 23' drop"
+    preview = changed(tenants(3), command)
+    assert consequences(preview, None, None).reachability
+    datapaths = preview.stores[1].rows(sb.DatapathBinding).values()
+    compiled = {row.external_ids["name"] for row in datapaths if preview.is_compiled(row.uuid)}
+    assert {"s1"} <= compiled <= {"s1", "r1", "public"}

@@ -16,6 +16,7 @@ from pyovn.diagnostics.database.versions import newer_release
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.northd.northd import Northd
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.copy import EVERYTHING, Copy
 from pyovn.ovsdb.data.schema_json import schema_from_json
@@ -99,7 +100,9 @@ def southbound(file, *, is_newer=True):
     if is_newer:
         schema["version"] = "21.11.0"
         schema["tables"]["Logical_Flow"]["columns"]["table_id"]["type"]["key"]["maxInteger"] = 34
-    source, target = compiled(file).stores[1].database, empty(schema)
+    store = scratch(sb)
+    Northd(read_database(nb, file), store).tick(0.0)
+    source, target = store.database, empty(schema)
     operations = []
     for table in source.schema.tables:
         for row in transact_json(source, [{"op": "select", "table": table, "where": []}])[0]["rows"]:
