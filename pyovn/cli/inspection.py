@@ -14,7 +14,7 @@ from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
 from pyovn.cli.packages import reach_packages
-from pyovn.cli.why.invocation import HostAccess, QuestionRun, names_zones
+from pyovn.cli.why.invocation import HostAccess, QuestionRun, is_file, names_zones
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
@@ -68,7 +68,7 @@ def problems(
 ) -> int:
     """Run `pyovn problems`; returns the exit status. `call` gives access to directories, archives and several zones."""
     try:
-        if call is not None and names_zones(_given(words)[0], call.host):
+        if call is not None and (names_zones(_given(words)[0], call.host) or _names_two_files(_given(words)[0])):
             return min(call.run("pyovn problems", "fail-on-error", words, _problems_of_zones), 1)
         options, variables, operands = _parse(words)
         if "--help" in options:
@@ -90,9 +90,14 @@ def _problems_of_zones(call: QuestionRun) -> int:
     if call.words:
         raise OptionError(f"'{call.words[0]}' is not understood; use --help for usage")
     reach_packages()
-    from pyovn.cli.zone_problems import problems_of_zones
+    from pyovn.cli.zone_problems import problems_of_files, problems_of_zones
 
-    return problems_of_zones(call)
+    return problems_of_zones(call) if call.bundle else problems_of_files(call)
+
+
+def _names_two_files(given: Sequence[tuple[str, str]]) -> bool:
+    options = dict(given)
+    return all(name in options and is_file(options[name]) for name in ("nb", "sb"))
 
 
 def preview(

@@ -1,14 +1,58 @@
-"""`pyovn problems` for a directory, an archive or several zones."""
+"""`pyovn problems` for copies of the databases: two files, a directory, an archive or several zones."""
 
 from __future__ import annotations
 
+import gc
+from collections.abc import Iterator
+
+from pyovn.cli.copies import rows_without_flows
 from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, examined, report
-from pyovn.cli.why.invocation import QuestionRun
-from pyovn.diagnostics.zones.agreement import disagreements, missing_zones
+from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun
+from pyovn.cli.zones import ZoneNetwork
+from pyovn.core.listing import counted
+from pyovn.diagnostics.comparison.differences import all_differences
+from pyovn.diagnostics.network.outside_model import DEFAULTS
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.zones.agreement import ComparedRows, disagreements, missing_zones
 from pyovn.diagnostics.zones.rows import ZoneRows
 from pyovn.northd.flow import Problem
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import Origin
-from pyovn.schemas import nb
+
+
+def problems_of_files(call: QuestionRun) -> int:
+    """Examine a northbound and a southbound file. Returns the exit status."""
+    is_json = "json" in call.options
+    found = list(_out_of_step(call.network()))
+    hosts = _of_hosts(rows_without_flows(call.file(SOUTHBOUND)))
+    # Reading the network has already given the note on a newer release.
+    found += examined(rows_without_flows(call.file(NORTHBOUND)), hosts, [], is_for_people=not is_json)
+    call.out.write(report(found, has_hosts=bool(hosts), is_json=is_json))
+    errors = sum(each.severity == ERROR for each in found)
+    if "fail-on-error" in call.options and errors:
+        call.err.write(f"pyovn problems: {counted(errors, 'error')} found\n")
+        return 1
+    return 0
+
+
+def _of_hosts(southbound: list[Change]) -> list[Change]:
+    return [row for row in southbound if row.table.__table__ in HOSTS or row.table is Origin]
+
+
+def _out_of_step(network: ReadNetwork) -> Iterator[Finding]:
+    """The rows in which the two databases differ."""
+    if not network.is_compared:
+        return
+    for difference in all_differences(network):
+        row = difference.row
+        problem = Problem(row.table, row.name, difference.sentence, uuid=row.uuid)
+        yield Finding(problem.text, problem)
+
+
+def _of_zone(rows: ZoneRows, notes: list[str], *, is_json: bool) -> list[Finding]:
+    found = list(_out_of_step(ZoneNetwork([rows], is_joined=False, on_hosts=True, outside=DEFAULTS)))
+    hosts = _of_hosts(rows.southbound) if rows.has_hosts else []
+    return found + examined(rows.northbound, hosts, notes, is_for_people=not is_json)
 
 
 def problems_of_zones(call: QuestionRun) -> int:
@@ -16,14 +60,17 @@ def problems_of_zones(call: QuestionRun) -> int:
     zones, is_json = call.zones(), "json" in call.options
     found, compared, notes = list[Finding](), list[ZoneRows](), list[str]()
     several = len(zones.catalog.zones) > 1
+    kept = ComparedRows()
     for number, zone in enumerate(zones.catalog.zones, 1):
         call.host.progress(f"examining zone {number} of {len(zones.catalog.zones)}: {zone.name}")
         rows = zones.read(zone)
-        hosts = [row for row in rows.southbound if row.table.__table__ in HOSTS or row.table is Origin]
-        own = examined(rows.northbound, hosts if rows.has_hosts else [], notes, is_for_people=not is_json)
+        own = _of_zone(rows, notes, is_json=is_json)
         found += (each.in_zone(zone.name) if several else each for each in own)
-        northbound = [row for row in rows.northbound if row.table in (nb.LogicalSwitch, nb.AddressSet)]
-        compared.append(ZoneRows(zone.name, northbound, hosts, has_hosts=rows.has_hosts))
+        compared.append(kept.of(rows))
+        # A zone's databases and its ovn-northd have reference cycles, and the command runs without automatic collections. Only young
+        # objects are examined, so that the work does not grow with the rows that are kept.
+        del rows
+        gc.collect(1)
     call.host.progress("")
     for each in disagreements(compared):
         problem = Problem(each.table, each.row, each.fact)

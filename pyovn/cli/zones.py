@@ -11,8 +11,9 @@ from pyovn.cli.zone_causes import with_disagreements
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.endpoints.groups import single_end
-from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET
+from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET, NEIGHBOR
 from pyovn.diagnostics.explain.result import Verdict
+from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.provenance import Provenance
@@ -27,6 +28,7 @@ from pyovn.diagnostics.zones.rows import ZoneRows, insertions
 from pyovn.diagnostics.zones.source import Source
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.data.types import is_uuid
 from pyovn.ovsdb.foreign import RECORD
 from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
@@ -35,9 +37,13 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.diagnostics.database.fetch import Fetch
+    from pyovn.diagnostics.database.ports import Datapath
     from pyovn.diagnostics.explain.result import Answer, Hop
     from pyovn.diagnostics.picture.picture import Picture
     from pyovn.ovsdb.change import Change
+
+_WITHOUT_ZONE = (INTERNET.key, "dhcp", "dns", "metadata")
+"""The ends of a question that belong to no zone."""
 
 
 class ZoneNetwork(ReadNetwork):
@@ -49,6 +55,18 @@ class ZoneNetwork(ReadNetwork):
         rows = self.joined or zones[0]
         self.stores: tuple[Local, Local] = unchecked(nb, rows.northbound), unchecked(sb, rows.southbound)
         super().__init__(*map(fetch_in, self.stores), outside=outside)
+        self.is_compared = any(zone.provenance and zone.provenance.may_differ for zone in zones)
+        self._provenances: dict[ZoneRows, Provenance | None] = {}
+
+    def provenance_of(self, datapath: Datapath) -> Provenance | None:
+        if self.joined is None:
+            return self.zones[0].provenance
+        zone = self.joined.zone_of(datapath.uuid)
+        if zone is None:
+            return None
+        if zone not in self._provenances:
+            self._provenances[zone] = self.joined.provenance_of(zone)
+        return self._provenances[zone]
 
     def share_zone(self, one: str, other: str) -> bool:
         return self.joined is None or self.joined.zone_of(one) is self.joined.zone_of(other)
@@ -145,23 +163,37 @@ class Zones:
         return ZoneNetwork(self.load(chosen), is_joined=len(self.catalog.zones) > 1, on_hosts=on_hosts, outside=outside)
 
     def network_for(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object], *, on_hosts: bool, outside: Outside) -> ZoneNetwork:
-        """The network of the zones that a question needs: those of its two ends, and those to which `ask` sends packets. A question
-        about a group needs all.
+        """The network of the zones that some questions need: those of their ends, and those to which `ask` sends packets. `ends` has
+        the source and the destination of each. A question about a group needs all zones, and one with a mistyped name needs none.
         """
-        zones = [zone for end in ends for word in {end, *end.removeprefix(ADDRESS).split("@")} for zone in self.catalog.naming(word)]
+        catalog = self.catalog
+        mistyped = {end for end in ends if self._is_mistyped(end)}
+        zones: list[Zone] = []
+        for pair in zip(ends[::2], ends[1::2]):
+            own = [zone for end in pair for word in {end, *end.removeprefix(ADDRESS).split("@")} for zone in catalog.naming(word)]
+            zones += own or (catalog.zones[:1] if mistyped.intersection(pair) else catalog.zones)
         network = self.network(zones, on_hosts=on_hosts, outside=outside)
-        while len(network.zones) < len(self.catalog.zones):
-            if all(end == INTERNET.key or end in ("dhcp", "dns", "metadata") or _is_single(network, end) for end in ends):
+        while len(network.zones) < len(catalog.zones):
+            network.names_elsewhere = catalog.names
+            if all(end in mistyped or end in _WITHOUT_ZONE or _is_single(network, end) for end in ends):
                 ask(network)
-                reached = self.catalog.homes(map(unmarked, network.remote_exits)) + self.catalog.serving(network.physical_exits, zones)
+                reached = catalog.homes(map(unmarked, network.remote_exits)) + catalog.serving(network.physical_exits, zones)
                 more = [zone for zone in reached if zone not in zones]
                 if not more:
                     break
                 zones += more
             else:
-                zones = self.catalog.zones
+                zones = catalog.zones
             network = self.network(zones, on_hosts=on_hosts, outside=outside)
         return network
+
+    def _is_mistyped(self, end: str) -> bool:
+        """Whether a word can only be a name, and no zone has it."""
+        name = end.partition("@")[0]
+        is_keyword = not name or name in (*_WITHOUT_ZONE, "any", NEIGHBOR.key)
+        if is_keyword or "," in end or ":" in name or is_uuid(name) or parse_address(name):
+            return False
+        return self.catalog.is_unknown(name) and self.catalog.is_unknown(end)
 
 
 def _is_single(network: ReadNetwork, word: str) -> bool:

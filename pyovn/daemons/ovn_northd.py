@@ -174,7 +174,7 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
         with LeftOut(lambda: "the answer to pyovn why"):
             from pyovn.cli.why.resident import reply
 
-            return reply(machine.nb, machine.sb, remotes, words[0])
+            return reply(machine.nb, machine.sb, remotes, words[0], is_compiled=machine.has_compiled and not machine.is_waiting)
         return ""
 
     process.commands.register("pyovn/why", answer, min_args=1, max_args=1, usage="REQUEST")

@@ -14,9 +14,11 @@ from pyovn.core.number import whole_number
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
+    from typing import Any
 
     from pyovn.cli.client import Connect, Writer
     from pyovn.diagnostics.explain.result import Answer
+    from pyovn.diagnostics.network.view import ReadNetwork
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
@@ -119,11 +121,18 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
             add = faults()
             return add(found) if add else found
 
-        network = call.network()
-        pair = about_pair(
-            network, words, options, interfaces, call.copy, amend=add_local_faults, announce=verdict.announce, progress=verdict.progress
-        )
-        result = pair or result or about_groups(network, words, options)
+        def ask(network: ReadNetwork) -> Sequence[Any]:
+            def announce(output: str) -> None:
+                # The question may be asked again if the databases differ.
+                if not network.differing:
+                    verdict.announce(output)
+
+            pair = about_pair(
+                network, words, options, interfaces, call.copy, amend=add_local_faults, announce=announce, progress=verdict.progress
+            )
+            return pair or result or about_groups(network, words, options)
+
+        result = call.settled(call.network(), ask)
     return int(result[0]), result[1]
 
 

@@ -69,9 +69,10 @@ def _check(call: QuestionRun) -> int:
         return YES
     if len(call.words) != 1:
         raise CommandError("a file of expectations is required: pyovn check FILE; --help shows an example")
-    report = CheckReport(call, parse_expectations(call.words[0], call.host.read(call.words[0])))
+    expectations = parse_expectations(call.words[0], call.host.read(call.words[0]))
+    report = CheckReport(call, expectations)
     if "watch" not in call.options:
-        return report.update(call.network())
+        return report.show(*call.settled(_network_for(call, expectations), report.checked))
     if call.bundle:
         raise CommandError("--watch needs the database servers of one zone")
     if any(is_file(call.remote(database)) for database in (NORTHBOUND, SOUTHBOUND)):
@@ -88,6 +89,16 @@ def _check(call: QuestionRun) -> int:
                 raise
             call.err.write(as_text([f"{NAME}: {error.remote}: connection lost ({error}); waiting for the server"]))
             call.close()
+
+
+def _network_for(call: QuestionRun, expectations: Sequence[Expectation]) -> ReadNetwork:
+    """The network, of which only the availability zones that the lines need are loaded."""
+
+    def follow(network: ReadNetwork) -> None:
+        for expected in expectations:
+            check(network, expected, False, "well-behaved" in call.options)
+
+    return call.network([end for each in expectations for end in (each.source, each.destination)], follow)
 
 
 class WatchedNetwork(ReadNetwork):
@@ -146,9 +157,16 @@ class CheckReport:
 
     def update(self, network: ReadNetwork) -> int:
         """Check, and print the results that are new; returns the exit status."""
+        return self.show(*self.checked(network))
+
+    def checked(self, network: ReadNetwork) -> tuple[ReadNetwork, list[CheckResult]]:
+        options = self._call.options
+        return network, [check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations]
+
+    def show(self, network: ReadNetwork, results: Sequence[CheckResult]) -> int:
+        """Print the results that are new; returns the exit status."""
         options, before = self._call.options, self.results
-        self.results = [check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations]
-        self.results = [replace(each, example=each.example and self._call.localized(each.example)) for each in self.results]
+        self.results = [replace(each, example=each.example and self._call.localized(each.example)) for each in results]
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)
         if news and "json" in options:

@@ -18,6 +18,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from types import ModuleType
+    from typing import TypeVar
 
     from pyovn.cli.client import Client, Connect, Writer
     from pyovn.cli.zones import ZoneNetwork, Zones
@@ -34,9 +35,14 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.engine.database import Database
     from pyovn.ovsdb.storage.log import Contents
 
+    _Result = TypeVar("_Result")
+
 YES, NO, WRONG = 0, 1, 2
 """The exit statuses for "yes", for "no", and for an error or an unknown answer."""
 NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
+
+PAUSES_FOR_NORTHD_S = (0.1, 0.3, 0.6, 1.0)
+"""The pauses before each new comparison of two servers that differ."""
 
 OPTIONS = "nb= sb= outside= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="
 OPTIONS_HELP = """\
@@ -219,15 +225,36 @@ class QuestionRun:
         """
         if self.bundle:
             return self.checked(self._of_zones(ends, ask))
+        return self.checked(self._of_one_zone())
+
+    def _of_one_zone(self) -> ReadNetwork:
         from pyovn.diagnostics.database.fetch import typed
         from pyovn.diagnostics.network.view import ReadNetwork
 
         if self._is_compiled_here():
-            return self.checked(ReadNetwork(*self.copy().fetches, outside=self.outside()))
+            return ReadNetwork(*self.copy().fetches, outside=self.outside(), provenance=self._provenance())
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        fetches = (typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both)
-        return self.checked(ReadNetwork(*fetches, outside=self.outside()))
+        fetches = [typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both]
+        return ReadNetwork(*fetches, outside=self.outside(), provenance=self._provenance())
+
+    def settled(self, network: ReadNetwork, ask: Callable[[ReadNetwork], _Result]) -> _Result:
+        """The result of `ask`. If it has met a difference between two servers, and ovn-northd removes that soon, it is asked again."""
+        result = ask(network)
+        if not network.differing or self.bundle or not self._provenance().is_live:
+            return result
+        from pyovn.diagnostics.comparison.differences import differences
+        from pyovn.diagnostics.network.view import ReadNetwork
+
+        met = {(uuid, each) for uuid in network.differing for each in differences(network, network.datapath(uuid))}
+        fetches = network.northbound.fetch, network.southbound.fetch
+        for pause_s in PAUSES_FOR_NORTHD_S:
+            self._clients[-1].wait(pause_s)
+            later = ReadNetwork(*fetches, outside=self.outside(), provenance=self._provenance())
+            left = {(uuid, each) for uuid in network.differing for each in differences(later, later.datapath(uuid))}
+            if not met <= left:
+                return ask(later)
+        return result
 
     def zones(self) -> Zones:
         """The zones in the files, directories, archives and servers of the command line."""

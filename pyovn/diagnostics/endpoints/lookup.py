@@ -308,7 +308,8 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         kind = "port group" if text in groups else "switch"
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
     in_dns = names_by_address(network.northbound.where(nb.DNS)).values()
-    near = nearest(text, {*(row.name for row in rows), *ports_by_machine(network), *in_dns, *groups, *switches, INTERNET.key}, 0.6)
+    names = {*(row.name for row in rows), *ports_by_machine(network), *in_dns, *groups, *switches, INTERNET.key}
+    near = nearest(text, names | network.names_elsewhere(), 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):
         advice += " " if near else ". "

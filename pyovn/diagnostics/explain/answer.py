@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
+from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_near
 from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.endpoints.groups import is_name
 from pyovn.diagnostics.endpoints.lookup import (
@@ -35,8 +36,9 @@ from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Verdict
-from pyovn.diagnostics.explain.verdict import NO, YES, is_always, judged, of_any, verdict_after
+from pyovn.diagnostics.explain.verdict import NO, YES, is_always, judged, of_any, undecided_by, verdict_after
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
 from pyovn.diagnostics.outside.machines import ways_in
@@ -49,6 +51,8 @@ from pyovn.northd.pipeline import Stage
 from pyovn.schemas import vswitch
 
 MAX_ADDRESSES = 8
+_CHECK_NORTHD = "ask again, and run `pyovn doctor` on a central node if the databases still differ"
+_COPY_AGAIN = "copy the databases again, one right after the other"
 
 
 def answer(
@@ -60,13 +64,15 @@ def answer(
     *,
     on_hosts: bool = True,
     interfaces: Sequence[vswitch.Interface] = (),
+    provenance: Provenance | None = None,
 ) -> Answer:
     """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
 
     The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.diagnostics.reach.store.fetch_in`).
-    `interfaces` are the Interface rows of the local switch. Raises `Unclear` if a name matches no port, or several.
+    `interfaces` are the Interface rows of the local switch. With a `provenance`, the databases are compared along the path. Raises
+    `Unclear` if a name matches no port, or several.
     """
-    network, asked = ReadNetwork(northbound, southbound), traffic_of([traffic])
+    network, asked = ReadNetwork(northbound, southbound, provenance=provenance), traffic_of([traffic])
     start = find_end(network, source)
     goal = find_end(network, destination, start)
     if start is None or goal is None:
@@ -168,7 +174,8 @@ def explain(question: Question) -> Answer:
     attempts = _sent(question)
     answer = _by_flows(question, [Path(each, [sparing_hairpin(each, loss) for loss in causes(each)]) for each in attempts])
     ends = (port for attempt in attempts for leg in attempt.legs for port in (leg.port, leg.departed if leg.arrived else None))
-    return _verified(attempts, replace(answer, incomplete=gaps(network, ends)))
+    answer = replace(answer, incomplete=gaps(network, ends))
+    return _if_out_of_step(attempts[0], answer) or _verified(attempts, answer)
 
 
 class Path(NamedTuple):
@@ -192,6 +199,22 @@ def _by_flows(question: Question, paths: list[Path]) -> Answer:
     if verdict.reached and question.needs_every_path and NO in verdicts:
         verdict = NO
     return _passing(paths) if verdict.reached else _lost(paths[verdicts.index(verdict)])
+
+
+def _if_out_of_step(question: Question, answer: Answer) -> Answer | None:
+    """The *unknown* answer if the flows on the path may not be those of the northbound rows. A cause or fix would mix two states."""
+    network = question.network
+    if question.there and question.there.context:
+        reasons = out_of_step(question.there.context)
+    else:
+        reasons = out_of_step_near(network, (question.start.port, question.goal.port))
+    reason = next(reasons, None)
+    if reason is None:
+        return None
+    notes = (f"according to the logical flows: {answer.sentence}",) if answer.certain else ()
+    provenance = network.provenance_of(network.datapath(min(network.differing)))
+    advice = _CHECK_NORTHD if provenance and provenance.is_live else _COPY_AGAIN
+    return replace(undecided_by(replace(answer, notes=notes), reason), advice=(advice,))
 
 
 def _verified(attempts: list[Question], answer: Answer) -> Answer:

@@ -35,6 +35,16 @@ class Provenance(NamedTuple):
     roots: tuple[nb.NBGlobal, sb.SBGlobal] | None = None
     """The zone's own global rows, if the network has those of several zones."""
 
+    @property
+    def may_differ(self) -> bool:
+        """Whether the flows may not be those of the newest northbound state."""
+        return self.southbound is not None or bool(self.northbound.tail)
+
+    @property
+    def is_live(self) -> bool:
+        """Whether both databases are servers, between which ovn-northd should be at work."""
+        return self.northbound.is_live and self.southbound is not None and self.southbound.is_live
+
 
 def time_text(time_ms: int) -> str:
     """A time in UTC, with milliseconds because two copies may be that close."""

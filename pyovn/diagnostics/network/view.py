@@ -14,6 +14,7 @@ from pyovn.diagnostics.database.rows import MANY, FetchedRows
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.diagnostics.network.releases import unknown_contents
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.ovsdb.row import Table
@@ -116,7 +117,13 @@ class ReadNetwork:
         watching: bool = False,
         indexes: RowListCache | None = None,
         outside: Outside = DEFAULTS,
+        provenance: Provenance | None = None,
     ) -> None:
+        self._provenance = provenance
+        self.is_compared = provenance is not None and provenance.may_differ
+        """Whether the databases are compared along each path, because they may not show the same moment."""
+        self.differing: set[str] = set()
+        """The datapaths at which packets have met a difference between the databases."""
         self.outside, self.guests = outside, {guest.port: guest for guest in outside.guest}
         """The user's entries for the model of the outside, and those of them that describe VMs, by port."""
         self.memory = ResultCache(watching=watching)
@@ -139,6 +146,8 @@ class ReadNetwork:
         """The remote ports whose zones an answer lacks: unicast packets have been followed to them, or may come from them."""
         self.physical_exits: set[str] = set()
         """The single addresses to which packets have been followed on a physical network. Another zone may have them."""
+        self.names_elsewhere: Callable[[], set[str]] = set
+        """Returns the names in the availability zones that were given but not loaded, for suggestions."""
         self.chores: list[Callable[[], None]] = []
         """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0
@@ -163,6 +172,10 @@ class ReadNetwork:
     def share_zone(self, one: str, other: str) -> bool:
         """Whether two northbound rows, or rows with template variables, are in the same availability zone."""
         return True
+
+    def provenance_of(self, datapath: Datapath) -> Provenance | None:
+        """The origin of a datapath's rows; None if its flows are known to be those of its northbound rows."""
+        return self._provenance
 
     def not_understood(self, row: Table) -> list[str]:
         """A phrase such as `options:override-connected` for each column, option and value of a northbound row that pyovn does not know.

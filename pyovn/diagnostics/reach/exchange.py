@@ -16,6 +16,7 @@ from pyovn.diagnostics.outside.machines import addresses_elsewhere
 from pyovn.diagnostics.outside.routers import connected_routers, physical_routers, routes_onto
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
+from pyovn.diagnostics.reach.flows import BEFORE_TABLES
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
@@ -127,7 +128,11 @@ def _first_packets(context: WalkContext, traffic: list[Box]) -> PacketSet:
         values = spread(traffic, origin.dimension)
         is_single = values > 0 and values.bit_count() == 1 and (at == slot.NW_PROTO or not context.varies_ports)
         packets.fields[at] = lowest(values) if is_single else bits_of(origin)
-    return _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6)
+    packets = _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6)
+    if context.visits is not None and context.network.is_compared:
+        # The packets may never be sent, for example because their sender has no router.
+        context.visits.setdefault((port.datapath, BEFORE_TABLES), []).append(packets.copy(packets.boxes))
+    return packets
 
 
 def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:

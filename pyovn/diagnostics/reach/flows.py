@@ -24,6 +24,8 @@ from pyovn.schemas.sb_settings import FlowIds
 
 TableId: TypeAlias = tuple[str, int]
 """A pipeline and the number of a table in it."""
+BEFORE_TABLES: TableId = "ingress", -1
+"""The place of packets that have not entered their first datapath yet."""
 
 COLUMNS = ("_uuid", "pipeline", "table_id", "priority", "match", "actions")
 _DROPS = re.compile(r"\bdrop\b|reject \{|reg8\[1[78]\] = 1")
@@ -149,6 +151,15 @@ class LogicalTables:
             rows = self._southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0] if uuid else []
             table.stage_name = FlowIds.stage_name(rows[0].external_ids) if rows else ""
         return table.stage_name
+
+    def by_stage(self, datapath: str) -> list[tuple[str, list[sb.LogicalFlow]]]:
+        """The flows of each table of a datapath, with the name of its stage."""
+        parts = self._parts.get(datapath) or self._parts_of(datapath)
+        tables = [[flow for part in some for flow in part.flows.values()] for some in parts.values()]
+        tables = [flows for flows in tables if flows]
+        conditions = [["_uuid", "==", ["uuid", flows[0].uuid]] for flows in tables]
+        examples = self._southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids")) if conditions else []
+        return [(FlowIds.stage_name(rows[0].external_ids), flows) for rows, flows in zip(examples, tables) if rows]
 
     def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._owners:

@@ -85,8 +85,10 @@ class Unparsed(NamedTuple):
 
 
 def new_visits(network: ReadNetwork) -> Visits | None:
-    """The record of a new `WalkContext`. It is needed to follow changes, and to find the features of a newer release or a fork."""
-    return {} if network.memory.watching or network.newer_release or unpatched_origin(network) else None
+    """The record of a new `WalkContext`. It is needed to follow changes, and to compare the databases along a path, and to find
+    the features of a newer release or a fork.
+    """
+    return {} if network.memory.watching or network.is_compared or network.newer_release or unpatched_origin(network) else None
 
 
 @remembered

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.words import missing_zone
-from pyovn.diagnostics.zones.rows import ZoneRows
+from pyovn.diagnostics.zones.rows import ZoneRows, insertions
+from pyovn.ovsdb.row import Table, defaults_of, make
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchConfig
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
@@ -17,6 +18,15 @@ from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 _OWNER_TYPE = "k8s.ovn.org/owner-type"
 _OF_ALL_NODES = ("Namespace", "PodSelector")
 """The owners of the address sets that ovn-kubernetes fills with the pods of all nodes."""
+_COMPARED: dict[type[Table], str] = {
+    nb.AddressSet: "name addresses external_ids",
+    nb.LogicalSwitch: "name other_config",
+    sb.Chassis: "name hostname encaps other_config",
+    sb.DatapathBinding: "tunnel_key external_ids",
+    sb.Encap: "ip",
+    sb.PortBinding: "logical_port type datapath tunnel_key chassis mac options external_ids",
+}
+"""The columns that this module reads."""
 
 
 class Home(NamedTuple):
@@ -62,6 +72,30 @@ class Homes:
         homes = self.by_switch.get(zone.switches.get(remote.datapath, ""), {}).get(remote.logical_port, [])
         chassis = zone.chassis_of(remote)
         return max(homes, key=lambda home: bool(chassis and home.chassis and home.chassis.name == chassis.name), default=None)
+
+
+class ComparedRows:
+    """Reduces zones to the rows and columns that this module reads. The nodes of a cluster repeat most values, which are stored once."""
+
+    def __init__(self) -> None:
+        self._values: dict[object, Any] = {}
+
+    def of(self, zone: ZoneRows) -> ZoneRows:
+        sets = [row for row in zone.table(nb.AddressSet).values() if row.external_ids.get(_OWNER_TYPE) in _OF_ALL_NODES]
+        northbound = [*zone.table(nb.LogicalSwitch).values(), *sets]
+        southbound = [row for table in (sb.Chassis, sb.DatapathBinding, sb.Encap, sb.PortBinding) for row in zone.table(table).values()]
+        reduced = (insertions(map(self._reduced, rows)) for rows in (northbound, southbound))
+        return ZoneRows(zone.name, *reduced, has_hosts=zone.has_hosts)
+
+    def _reduced(self, row: Table) -> Table:
+        table = type(row)
+        values = {column: self._shared(getattr(row, column)) for column in _COMPARED[table].split()}
+        return make(table, row.uuid, (defaults_of(table) | values).values(), "")
+
+    def _shared(self, value: Any) -> Any:
+        if isinstance(value, dict):
+            return self._values.setdefault((dict, *value.items()), value)
+        return self._values.setdefault(value, value) if isinstance(value, str | tuple) else value
 
 
 def tunnel_fault(zone: ZoneRows, remote: sb.PortBinding, home: Home) -> str:

@@ -103,7 +103,7 @@ class Catalog:
 
     def names(self) -> set[str]:
         """The names from which one is suggested instead of an unknown one."""
-        return {name for zone in self.zones for name in (*zone.outline.words, *zone.outline.labels)}
+        return {word for zone in self.zones for word in zone.outline.words if ":" not in word and not word.replace(".", "").isdigit()}
 
     def naming(self, word: str) -> list[Zone]:
         """The zones that have a port with this name or address, or a NAT rule for it."""

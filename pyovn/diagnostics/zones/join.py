@@ -13,10 +13,12 @@ from itertools import count
 
 from pyovn.catalogue.fault import Command
 from pyovn.diagnostics.database.ports import GAP, HOME
+from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.diagnostics.network.view import MACHINES
 from pyovn.diagnostics.network.words import missing_zone
 from pyovn.diagnostics.zones.agreement import Homes, tunnel_fault
 from pyovn.diagnostics.zones.rows import Renaming, ZoneRows, insertions
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.foreign import Origin
 from pyovn.ovsdb.row import NO_UUID, Table, replace
 from pyovn.schemas import nb, sb
@@ -50,8 +52,26 @@ class Joined:
         self.southbound = insertions(row for zone in zones for row in self._rows(zone, is_northbound=False))
 
     def zone_of(self, uuid: str) -> ZoneRows | None:
-        """The zone of a northbound row, or of a host's template variables."""
+        """The zone of a northbound row, of a datapath, or of a host's template variables."""
         return self._owners.get(uuid)
+
+    def provenance_of(self, zone: ZoneRows) -> Provenance | None:
+        """The origin of a zone's rows, with the names and UUIDs of the joined network."""
+        if zone.provenance is None:
+            return None
+        renaming = self.renamings[zone]
+        northbound, southbound, _ = zone.provenance
+
+        def renamed(change: Change) -> Change:
+            old, new = (row and renaming.row(row) for row in (change.old, change.new))
+            return Change(change.table, renaming.uuids.get(change.uuid, change.uuid), old, new)
+
+        northbound = northbound._replace(tail=tuple(tuple(map(renamed, changes)) for changes in northbound.tail))
+        if southbound:
+            southbound = southbound._replace(moving_ports=frozenset(renaming.uuids.get(uuid, uuid) for uuid in southbound.moving_ports))
+        northbound_root = next(iter(zone.table(nb.NBGlobal).values()), nb.NBGlobal())
+        southbound_root = next(iter(zone.table(sb.SBGlobal).values()), sb.SBGlobal())
+        return Provenance(northbound, southbound, (northbound_root, southbound_root))
 
     def in_zone(self, zone: ZoneRows, command: str) -> str:
         """A command with the names and UUIDs that its rows have in their zone."""
@@ -132,7 +152,7 @@ class Joined:
             if change.new is None or (zone, change.uuid) in self._dropped:
                 continue
             row = change.new if change.table is Origin else renaming.row(self._adapted(zone, change.new, compiled))
-            if is_northbound or change.table is sb.ChassisTemplateVar:
+            if is_northbound or change.table in (sb.DatapathBinding, sb.ChassisTemplateVar):
                 self._owners[row.uuid] = zone
             yield row
 

@@ -34,6 +34,7 @@ from pyovn.diagnostics.map.metrics import metrics
 from pyovn.diagnostics.map.site import Site, Then
 from pyovn.diagnostics.map.view import View, refusal
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.provenance import Copy, Provenance
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.policy.preview import Preview
@@ -46,7 +47,9 @@ from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
 from pyovn.programs.client.ctl import connect
 from pyovn.programs.client.ctl_client import time_of_day
-from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
+from pyovn.programs.client.database_copy import CopyError, is_remote, only
+from pyovn.programs.client.file_records import FileRecords
+from pyovn.programs.client.sources import open_file
 from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
@@ -83,7 +86,8 @@ def usage() -> str:
 class Questions:
     """Answers the map's `pyovn why` questions in a worker thread, so that they do not block the event loop."""
 
-    def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str]) -> None:
+    def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str], provenance: Provenance | None = None) -> None:
+        self._provenance = provenance
         self._loop = loop
         self._view = view
         self._remotes = remotes
@@ -131,7 +135,7 @@ class Questions:
                 client = clients.enter_context(closing(connect(target))) if is_remote(where) else None
                 fetches.append(fetch_through(client, module.SCHEMA, time_of_day) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
-            result = answer(northbound, southbound, *words, on_hosts=has_hosts)
+            result = answer(northbound, southbound, *words, on_hosts=has_hosts, provenance=self._provenance)
             if not is_complete(result.remedy) or not tests_fix:
                 return readable_answer(ReadNetwork(northbound, southbound), result)
             # `client` and `store` are those of the southbound database, which has the hosts' state.
@@ -200,12 +204,13 @@ def _serve(options: Options) -> int:
         view = View(zones.stores[0], zones.stores[1] if zones.on_hosts else None, is_live=False, drawn=drawn)
         questions: Questions = ZoneQuestions(loop, view, zones, boxes)
     else:
-        hosts = partial(_store, network, sb, southbound, only(*SB_TABLES))
-        view = View(_store(network, nb, northbound), hosts() if southbound else None, is_live=is_remote(northbound))
+        northbound_store, northbound_copy = _opened(network, nb, northbound)
+        southbound_store, southbound_copy = _opened(network, sb, southbound, only(*SB_TABLES)) if southbound else (None, None)
+        view = View(northbound_store, southbound_store, is_live=is_remote(northbound))
         tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
-        questions = Questions(loop, view, (northbound, southbound), tls)
+        questions = Questions(loop, view, (northbound, southbound), tls, Provenance(northbound_copy, southbound_copy))
     stores = view.stores
-    host = _store(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
+    host, _ = _opened(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
     databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
     site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"), questions.ask_briefly)
     service = Service(network, site)
@@ -227,10 +232,10 @@ def _serve(options: Options) -> int:
     return 0
 
 
-def _store(network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None) -> Store:
+def _opened(network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None) -> tuple[Store, Copy]:
     """The database in a file, or a live replica of the database at a remote."""
     if not is_remote(where):
-        return read_database(module, where)
+        return open_file(module, FileRecords(where))
     replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
     network.loop.add(Link(network, replica))
-    return replica
+    return replica, Copy(where, is_live=True)

@@ -1,5 +1,6 @@
 """The tools on the databases of several availability zones."""
 
+import gc
 import json
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import pytest
 from pyovn.cli.graph import all_zones
 from pyovn.cli.options import parse_options
 from pyovn.diagnostics.map.view import View
+from pyovn.northd.northd import Northd
 from pyovn.programs.client.sources import FileSource
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run
@@ -319,3 +321,43 @@ def test_map_of_several_zones_says_that_it_does_not_follow_their_servers(tmp_pat
         process.terminate()
     place.end()
     assert "the servers are read only once" in first
+
+
+@pytest.fixture
+def loaded(monkeypatch):
+    """The ends of the names of the northbound files that are loaded."""
+    names, load = [], FileSource.load
+
+    def noting(source):
+        if source.name.endswith("nbdb"):
+            names.append(source.name[-7:])
+        return load(source)
+
+    monkeypatch.setattr(FileSource, "load", noting)
+    return names
+
+
+@pytest.mark.parametrize("ends", ["shop_pod1 shop_pdo3", "shop_pdo3 internet"])
+def test_mistyped_name_is_refused_without_loading_the_other_zones(ends, three, loaded, capsys):
+    status, text = run(capsys, f"why --nb={three} {ends}")
+    assert (status, loaded, "did you mean shop_pod3" in text) == (2, ["x1_nbdb"], True), text
+
+
+def test_check_loads_only_the_zones_of_its_lines(three, loaded, tmp_path, capsys):
+    (tmp_path / "lines").write_text("must shop_pod1 shop_pod2\nmust shop_pod1 shop_pdo3")
+    status, text = run(capsys, f"check --nb={three} {tmp_path}/lines")
+    assert (status, loaded, "1 of 2 hold" in text) == (2, ["x1_nbdb", "x2_nbdb"], True), text
+
+
+def test_problems_frees_each_zone_before_it_reads_the_next(three, capsys, monkeypatch):
+    alive, load = [], FileSource.load
+
+    def counting(source):
+        if source.name.endswith("nbdb"):
+            alive.append(sum(isinstance(each, Northd) for each in gc.get_objects()))
+        return load(source)
+
+    monkeypatch.setattr(FileSource, "load", counting)
+    gc.collect()
+    run(capsys, f"problems --nb={three}")
+    assert alive == alive[:1] * 3

@@ -22,7 +22,7 @@ from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
 from pyovn.diagnostics.network.words import CIDR, atom, called, nbctl, nbctl_rule, nearest, place
 from pyovn.diagnostics.outside.machines import is_on_internet
-from pyovn.diagnostics.reach.flows import tables_in
+from pyovn.diagnostics.reach.flows import lets_pass, tables_in
 from pyovn.diagnostics.reach.mac_hosts import host_of_mac
 from pyovn.diagnostics.reach.matches import is_unreadable
 from pyovn.diagnostics.reach.traffic import NAMES
@@ -34,7 +34,7 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, TCP, PacketFields
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import ACLOptions
+from pyovn.schemas.nb_settings import ACLOptions, GlobalOptions
 from pyovn.schemas.sb_settings import ChassisConfig
 
 HIGHEST = 32767
@@ -118,6 +118,9 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
         return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, f"match={atom(_respelled(broken.match))}"),))
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
+    if row is None and not _drops_by_default(question, last.datapath, chosen):
+        fact = f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: {chosen.match}"
+        return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), fate=Fate.PERHAPS_LOST)
     if unseen := unseen_sender(question, chosen, row, _need(question, leg, last, row) if row else None):
         return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
     if acl is None or row is None:
@@ -206,6 +209,14 @@ def _when(question: Question, leg: Leg) -> str:
     if leg is question.later:
         return f" from the second packet on, which has the backend's address {leg.seen_destination}"
     return " on the return path" if leg is question.back else ""
+
+
+def _drops_by_default(question: Question, switch: Datapath, chosen: TraceStep) -> bool:
+    """Whether `default_acl_drop` is set, and the last flow that evaluated ACLs is not that of a dropping one."""
+    if 0 <= chosen.priority - PRIORITY_OFFSET <= HIGHEST and not lets_pass(chosen.actions):
+        return False
+    roots = [row for row in question.northbound.where(nb.NBGlobal) if question.network.share_zone(row.uuid, switch.northbound)]
+    return any(GlobalOptions.default_acl_drop(row.options) for row in roots)
 
 
 def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:

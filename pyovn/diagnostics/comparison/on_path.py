@@ -1,0 +1,109 @@
+"""Finds the packets that meet a difference between the databases. The engine has followed only the southbound flows, so their fate in the
+northbound state is not known.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pyovn.catalogue.evidence import Evidence, Fate, doubt
+from pyovn.diagnostics.comparison.differences import Difference, differences
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.balancers import without_port
+from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork, datapath_of
+from pyovn.diagnostics.reach.matches import readable_predicate
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.schemas import nb, sb
+
+
+def out_of_step(context: WalkContext) -> Iterator[Evidence]:
+    """The evidence for all packets that have been followed with this context."""
+    network = context.network
+    if not network.is_compared or not context.visits:
+        return
+    by_datapath: dict[str, dict[int, PacketSet]] = {}
+    for (uuid, _), sets in context.visits.items():
+        by_datapath.setdefault(uuid, {}).update((id(packets), packets) for packets in sets if packets.boxes)
+    for uuid, sets_by_id in by_datapath.items():
+        datapath = network.datapath(uuid)
+        yield from _met(network, datapath, differences(network, datapath), list(sets_by_id.values()))
+    # Packets may be lost before they get to a receiver that has changed, or to the router that has got its address.
+    everywhere = [packets for sets_by_id in by_datapath.values() for packets in sets_by_id.values()]
+    for datapath in _of_receivers(context):
+        by_address = [each for each in differences(network, datapath) if each.is_by_address]
+        yield from _met(network, datapath, by_address, everywhere)
+
+
+def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> Iterator[Evidence]:
+    """The evidence for an answer that has followed no packets: any difference at the switches of some ports, or at their routers."""
+    if not network.is_compared:
+        return
+    switches = [port.datapath for port in ports if port]
+    routers = [side.datapath for switch in switches if not network.localnets(switch) for side in network.peers(switch)]
+    for datapath in map(network.datapath, dict.fromkeys([*switches, *routers])):
+        for difference in differences(network, datapath)[:1]:
+            network.differing.add(datapath.uuid)
+            yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+
+
+def _met(network: ReadNetwork, datapath: Datapath, found: list[Difference], sets: list[PacketSet]) -> Iterator[Evidence]:
+    """Each difference with the packets that it concerns. A packet gets only the first one of a datapath."""
+    doubted: set[Box] = set()
+    for difference in found:
+        predicate = readable_predicate(difference.match)
+        boxes = dict.fromkeys(box for packets in sets for box in predicate(network, packets, packets.boxes)[0])
+        if not doubted.issuperset(boxes):
+            doubted.update(boxes)
+            network.differing.add(datapath.uuid)
+            yield doubt(difference.sentence, boxes, row=difference.row)
+
+
+def _of_receivers(context: WalkContext) -> list[Datapath]:
+    """The switches of the receivers, and the routers that have a NAT rule or a VIP for their addresses."""
+    network = context.network
+    is_from_outside = any(member.port and member.port.kind in OUTWARD for member in context.sender.members.values())
+    uuids = []
+    for member in context.receiver.members.values():
+        if member.port:
+            uuids.append(member.port.datapath)
+        if is_from_outside or member.port is None:
+            uuids += _routers_for(network, member.address.ip)
+    return list(map(network.datapath, dict.fromkeys(uuids)))
+
+
+def _routers_for(network: ReadNetwork, address: int) -> list[str]:
+    """The datapaths of the routers that translate an address to or from another one."""
+    rows = _translations(network).get(address, ())
+    return [datapath for row in rows for datapath in _routers_by_row(network).get(row, ())]
+
+
+@remembered
+def _translations(network: ReadNetwork) -> dict[int, list[str]]:
+    """The UUIDs of the DNAT rules and load balancers for each address."""
+    texts: list[tuple[str, str]] = []
+    for rule in network.northbound.where(nb.NAT, columns="type external_ip logical_ip"):
+        if rule.type != "snat":
+            texts += [(rule.external_ip, rule.uuid), (rule.logical_ip, rule.uuid)]
+    for balancer in network.northbound.where(nb.LoadBalancer):
+        texts += ((without_port(vip), balancer.uuid) for vip in balancer.vips)
+    rows: dict[int, list[str]] = {}
+    for text, uuid in texts:
+        if address := parse_address(text):
+            rows.setdefault(address.ip, []).append(uuid)
+    return rows
+
+
+@remembered
+def _routers_by_row(network: ReadNetwork) -> dict[str, list[str]]:
+    """The datapaths of the routers that have each NAT rule, or have each load balancer directly."""
+    datapaths = {datapath_of(row).northbound: row.uuid for row in network.southbound.where(sb.DatapathBinding)}
+    routers: dict[str, list[str]] = {}
+    for router in network.northbound.where(nb.LogicalRouter, columns="nat load_balancer"):
+        if router.uuid in datapaths:
+            for uuid in map(str, (*router.nat, *router.load_balancer)):
+                routers.setdefault(uuid, []).append(datapaths[router.uuid])
+    return routers

@@ -1,0 +1,38 @@
+"""Servers whose flows lag behind the northbound rows."""
+
+import pytest
+
+from pyovn.cli.why import invocation
+from pyovn.lab.databases import LabClient
+
+NORTHD = "ovn-appctl -t ovn-northd"
+DROP = "ovn-nbctl acl-add web from-lport 3000 'inport == \"vm1\"' drop"
+QUESTIONS = ["pyovn why --no-preview vm1 vm2", "echo must vm1 vm2 | pyovn check -"]
+
+
+@pytest.fixture
+def lagging(net):
+    net.must("node1", f"{NORTHD} pause && {DROP}")
+    yield net
+    net.must("node1", f"{NORTHD} resume")
+
+
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_answer_is_unknown_while_northd_has_not_compiled_a_row_on_the_path(lagging, question):
+    done = lagging.sh("node1", question)
+    assert done.status == 2
+    assert "lacks ACL from-lport 3000 of switch web, or has another version; is ovn-northd running?" in done.out
+
+
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_command_waits_for_northd(lagging, question, monkeypatch):
+    wait = LabClient.wait
+
+    def resuming(client, seconds):
+        if seconds == invocation.PAUSES_FOR_NORTHD_S[1]:
+            lagging.must("node1", f"{NORTHD} resume")
+        return wait(client, seconds)
+
+    monkeypatch.setattr(LabClient, "wait", resuming)
+    done = lagging.sh("node1", question)
+    assert (done.status, "ACL from-lport 3000 of switch web drops it" in done.out) == (1, True), done.out
