@@ -1,5 +1,6 @@
 """Finds the packets that meet something which pyovn does not understand: a logical flow that does not parse, a column, option or
-value of a newer release, or a patch of a fork. The engine follows them as if it were absent, so their fate is not known.
+value of a newer release, or a patch of a fork. The engine follows them as if it were absent, so their fate is not known. The same
+holds for a northbound row that the flows do not reflect.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, doubt
 from pyovn.diagnostics.checks.newer_rows import newer_rows
+from pyovn.diagnostics.comparison.on_path import out_of_step
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -34,6 +36,7 @@ def not_understood(context: WalkContext) -> Iterator[Evidence]:
         from pyovn.diagnostics.checks.patched_features import patched_features
 
         yield from patched_features(context.network, context.visits or {})
+    yield from out_of_step(context)
 
 
 def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:

@@ -104,15 +104,15 @@ def test_question_decodes_only_the_flows_of_its_path(tmp_path, decoded):
     assert 0 < len(decoded) < len(southbound.rows(sb.LogicalFlow))
 
 
-def test_graph_and_problems_decode_and_compile_no_flows(files, decoded, monkeypatch):
+def test_graph_decodes_no_flows_and_problems_compiles_none(files, decoded, monkeypatch):
     compiled = []
     monkeypatch.setattr(FlowTable, "want", lambda self, difference: compiled.append(difference))
     monkeypatch.setattr(inspection.gc, "disable", lambda: None)
     options = [f"--nb={files[0]}", f"--sb={files[1]}"]
     decoded.clear()
     assert graph.main(options) == 0
-    assert inspection.problems(options) == 0
     assert not decoded
+    assert inspection.problems(options) == 0
     assert not compiled
 
 
