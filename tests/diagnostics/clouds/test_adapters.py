@@ -105,11 +105,11 @@ def edit_northbound(monkeypatch, table, edit):
     )
 
 
-def test_change_that_is_not_compiled_is_a_note_below_one_verdict(monkeypatch):
+def test_change_that_is_not_compiled_gives_one_verdict_that_is_unknown(monkeypatch):
     edit_northbound(monkeypatch, nb.ACL, lambda row: replace(row, match="ip") if row.action == "allow-related" else row)
     verdict, *details = NEUTRON.why("app1 db1 tcp/5432").text.splitlines()
-    assert verdict.startswith("no: ") and all(line.startswith("  ") for line in details if line)
-    assert any(line.startswith("  note:    the northbound database already allows it") for line in details)
+    assert verdict.startswith("unknown: the southbound database lacks ACL") and all(line.startswith("  ") for line in details if line)
+    assert any(line.startswith("  note:    according to the logical flows: ") for line in details)
 
 
 @pytest.mark.long
