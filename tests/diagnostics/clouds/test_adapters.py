@@ -116,7 +116,7 @@ def test_change_that_is_not_compiled_gives_one_verdict_that_is_unknown(monkeypat
 def test_fix_opens_every_backend_of_a_service(monkeypatch):
     vips = {"10.96.180.13:80": "10.244.0.4:8080,10.244.0.4:8081"}
     edit_northbound(monkeypatch, nb.LoadBalancer, lambda row: replace(row, vips=vips) if "10.96.180.13:80" in row.vips else row)
-    found = answer(KUBERNETES, "client-n1 10.96.180.13 tcp/80")
+    found = json.loads(KUBERNETES.why("--json client-n1 10.96.180.13 tcp/80", ["nb"]).text)
     assert all(f"allow-tcp-{port}" in " ".join(found["remedy"]) for port in (8080, 8081))
     assert found["effect"].startswith("the traffic passes")
 

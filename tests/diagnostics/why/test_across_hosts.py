@@ -257,7 +257,7 @@ def test_why_does_not_suggest_an_acl_that_exists_but_is_not_yet_compiled(lab):
     lab.stop("node1", "ovn-northd")
     lab.must("node1", "ovn-nbctl acl-add red to-lport 1001 tcp allow-related")
     output = lab.sh("node1", "pyovn why a c tcp/80").out
-    assert "lacks the latest changes" in output and "acl-add" not in output
+    assert "lacks ACL to-lport 1001" in output and "acl-add" not in output
 
 
 def provider_switch(lab):
