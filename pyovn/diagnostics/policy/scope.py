@@ -126,7 +126,9 @@ class Scope:
 
     def ordinary(self) -> list[tuple[Pairs, tuple[Box, ...]]]:
         """The senders and targets whose connections may be affected, with the traffic to compare between them."""
-        if self.traffic.limits_ports:
+        # A pair that is compared twice would be listed twice.
+        has_both = self.traffic.replies() and _common(self._requests, self._replies)
+        if self.traffic.limits_ports and not has_both:
             found = (self._requests, self.traffic.requests()), (self._replies, self.traffic.replies())
             return [(pairs, traffic) for pairs, traffic in found if traffic]
         return [(tidy(list({*self._requests, *self._replies})), self.traffic.protocols())]

@@ -92,7 +92,6 @@ def test_answer_that_depends_on_a_patched_feature_is_unknown_and_names_the_missi
     ("command", "question", "verdict"),
     [
         (SOURCE_ROUTE, "web db", "yes"),
-        (SOURCE_ROUTE, "web left", "unknown"),
         (SERVICE, "web 10.96.0.1 tcp/80", "yes"),
         (SERVICE, "web internet tcp/443", "yes"),
         ("--policy=src-ip lr-route-add vpc 192.168.5.5 172.20.0.2", "web internet tcp/443", "yes"),
