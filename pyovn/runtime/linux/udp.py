@@ -15,6 +15,7 @@ from functools import lru_cache
 from ipaddress import ip_address
 from typing import NamedTuple, TypeAlias
 
+from pyovn.core.caches import clearable_cache
 from pyovn.runtime.linux.netdev import socket_drops
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
 from pyovn.runtime.linux.socket_filter import REUSEPORT_SELECTOR, Program, attach_filter
@@ -249,7 +250,7 @@ _RECEIVE_OPTIONS = {
 """The socket options that request control messages."""
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _control_messages(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
     """The control messages that set a sent datagram's source address, type of service and TTL."""
     service = () if tos is None else ((*_SERVICE[version], struct.pack("i", tos)),)

@@ -6,11 +6,11 @@ import errno
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import groupby
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.runtime.linux.udp import Datagram as UdpDatagram
 from pyovn.runtime.linux.udp import SendOptions, UdpError, UdpPort, open_gre, open_udp, path
 from pyovn.vswitch.effects import Datagram, Udp, Unsent
@@ -131,16 +131,16 @@ def _too_long(datagram: Udp, to: tuple[str, int], way: SendOptions) -> Unsent:
     return Unsent(datagram)
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _way(local: int, family: int, fields: tuple[int, int, bool], queue: int) -> SendOptions:
     return SendOptions(_text(local, family) if local else "", *fields, priority_of(queue))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _number(address: str) -> int:
     return int(ip_address(address)) if address else 0
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _text(address: int, family: int) -> str:
     return str(IPv4Address(address) if family == 4 else IPv6Address(address))

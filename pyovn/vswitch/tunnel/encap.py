@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
 from typing import NamedTuple
 from zlib import crc32
 
+from pyovn.core.caches import clearable_cache
 from pyovn.openflow.message import TlvMapping
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP, PacketFields
@@ -152,7 +152,7 @@ def _numbered(port: BridgePort, config: gre.GreConfig, key: int, frames: list[by
         yield packet
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _header(is_geneve: bool, key: int, options: tuple[tuple[int, int, bytes], ...], oam: bool) -> bytes:
     return encode_geneve(key, options, b"", oam=oam) if is_geneve else encode_vxlan(key, b"")
 

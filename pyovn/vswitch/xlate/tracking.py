@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from ipaddress import ip_address
 
+from pyovn.core.caches import clearable_cache
 from pyovn.openflow import action as act
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
@@ -78,7 +78,7 @@ def _nat(action: act.Ct) -> Nat | None:
     return None
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def translation_of(action: act.Nat) -> Nat:
     """Convert an OpenFlow `nat` action to the datapath's `Nat`, with addresses as numbers."""
     first = int(ip_address(action.address)) if action.address else 0

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple, TypeAlias
 from zlib import crc32
 
+from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN
 from pyovn.vswitch.datapath import actions as dp
@@ -112,7 +112,7 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
     raise UnsupportedError
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
     fields, written, values = keys.fields_for(eth_type), 0, 0
     for at, keep, value in slots:
@@ -146,7 +146,7 @@ def address(number: int) -> Address:
     return Address.from_buffer_copy(number.to_bytes(16))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _ct(zone: int, commit: bool, force: bool, marks: tuple[_Masked, _Masked], wanted: dp.Nat | None) -> bytes:
     """The arguments of a `ct` step. `marks` are its mark and its label."""
     ct = conntrack.Ct(zone, commit, commit and force)
@@ -171,7 +171,7 @@ def path_key(action: dp.TunnelOutput) -> Tuple | None:
     return Tuple(address(action.local), address(action.remote), 0, config.port, 0, action.family)
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _encap_bytes(action: dp.TunnelOutput, config: TunnelConfig | None) -> bytes:
     ends = path_key(action)
     if ends is None or config is None:

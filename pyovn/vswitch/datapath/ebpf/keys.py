@@ -9,6 +9,7 @@ from functools import lru_cache
 from struct import Struct
 from typing import Any, Final, final
 
+from pyovn.core.caches import clearable_cache
 from pyovn.ebpf.language import sizeof
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6, PacketFields
@@ -141,7 +142,7 @@ def read_metadata(key: bytes, flow: PacketFields) -> TunnelKey | None:
     return _tunnel_in(key[_OUTER.start : _OUTER.end]) if _FAMILY.read(key) else None
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _tunnel_in(outer: bytes) -> TunnelKey:
     key = int.from_bytes(outer) << _OUTER.shift
     size = _OPTION_BYTES.of(key)

@@ -17,6 +17,7 @@ from itertools import compress, count, takewhile
 from struct import Struct, pack
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
+from pyovn.core.caches import clearable_cache
 from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps, SharedArray, fence
 from pyovn.vswitch.datapath.ebpf.actions import Step, Steps
@@ -318,7 +319,7 @@ def masked(key: bytes, mask: int) -> MaskedKey:
     return mask, (int.from_bytes(b"".join(words.select(key))) & words.bits).to_bytes(8 * len(words.parts))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _list_of(first_word: bytes) -> int:
     return list_of(_FIRST_WORD.unpack(first_word)[0])
 

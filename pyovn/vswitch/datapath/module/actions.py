@@ -5,9 +5,9 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import TypeAlias, final
 
+from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, PacketFields
 from pyovn.runtime.linux.netlink import attribute
@@ -166,7 +166,7 @@ class Encoder:
         return joined([(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int, inner_ttl: int) -> bytes:
     """The action that sets the outer headers."""
     assert config is not None
@@ -188,7 +188,7 @@ def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int
     return attribute(Action.SET, attribute(Key.TUNNEL, joined(parts)))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, bool, _Slots]:
     """Encode field changes. Returns the encoded actions, whether they set an L4 port, and the changes for which the module has no
     action.
@@ -206,7 +206,7 @@ def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, boo
     return encoded, sets_ports, tuple((at, *change) for at, change in left.items())
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _ct_changes(mark: _Masked, label: _Masked, helper: str, nat: dp.Nat | None, address_size: int) -> bytes:
     encoded = b""
     for kind, key, at, given in ((CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, mark), (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, label)):

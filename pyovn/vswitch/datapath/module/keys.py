@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
-from functools import lru_cache
 from typing import Final, NamedTuple
 
+from pyovn.core.caches import clearable_cache
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 from pyovn.runtime.linux.netlink import attribute, attributes
@@ -66,7 +66,7 @@ _CT_STATES = 0xFF
 _ORIGINAL_TUPLE = frozenset(range(slot.CT_NW_PROTO, slot.CT_TP_DST + 1))
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def parse_tunnel(data: bytes) -> TunnelKey:
     """Read the tunnel attribute of a key."""
     attrs = dict(attributes(data))

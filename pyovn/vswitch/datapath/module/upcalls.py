@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Hashable
-from functools import lru_cache
 from struct import Struct
 from typing import Final, final
 
+from pyovn.core.caches import clearable_cache
 from pyovn.packet.destination import destination_of
 from pyovn.runtime.linux import batch, netdev
 from pyovn.runtime.linux.genetlink import open_socket
@@ -107,7 +107,7 @@ def _u16(data: bytes, at: int) -> int:
     return data[at] | data[at + 1] << 8 if _IS_LITTLE_ENDIAN else data[at] << 8 | data[at + 1]
 
 
-@lru_cache(maxsize=4096)
+@clearable_cache(4096)
 def _logical_ports(tunnel: bytes) -> tuple[int, bytes]:
     found = dict(attributes(tunnel))
     remote = found.get(Tunnel.IPV4_SRC) or found.get(Tunnel.IPV6_SRC, b"")
