@@ -12,7 +12,7 @@ import pytest
 from pyovn.cli.graph import all_zones
 from pyovn.cli.options import parse_options
 from pyovn.diagnostics.map.view import View
-from pyovn.northd.northd import Northd
+from pyovn.ovsdb.engine.database import Database
 from pyovn.programs.client.sources import FileSource
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run
@@ -354,7 +354,7 @@ def test_problems_frees_each_zone_before_it_reads_the_next(three, capsys, monkey
 
     def counting(source):
         if source.name.endswith("nbdb"):
-            alive.append(sum(isinstance(each, Northd) for each in gc.get_objects()))
+            alive.append(sum(isinstance(each, Database) for each in gc.get_objects()))
         return load(source)
 
     monkeypatch.setattr(FileSource, "load", counting)
