@@ -94,10 +94,10 @@ class Configuration:
 
     def _of_router(self, router: nb.LogicalRouter) -> Iterator[Rule]:
         ports = self.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
-        valid = [port for port in ports if parse_mac(port.mac) is not None]
+        valid = list(filter(is_valid_port, ports))
         chassis = RouterOptions.chassis(router.options)
         for port in ports:
-            yield from _router_port(port, chassis, is_valid=parse_mac(port.mac) is not None)
+            yield from _router_port(port, chassis, is_valid=is_valid_port(port))
         networks = [network for port in valid for network in _networks(port)]
         routes = self.northbound.among(nb.LogicalRouterStaticRoute, "_uuid", router.static_routes)
         discarded = {prefix_of(route.ip_prefix) for route in routes if route.nexthop == "discard"}
@@ -177,7 +177,12 @@ def _vips(balancer: nb.LoadBalancer, *, is_placed: bool) -> Iterator[Rule]:
 
 
 def _networks(port: nb.LogicalRouterPort) -> list[PortAddress]:
-    return [network for text in port.networks if "/" in text and (network := parse_address(text))]
+    return [network for text in port.networks if (network := parse_address(text))]
+
+
+def is_valid_port(port: nb.LogicalRouterPort) -> bool:
+    """Whether every release compiles a router port. Upstream's skips one with a malformed network."""
+    return parse_mac(port.mac) is not None and all("/" in text and parse_address(text) for text in port.networks)
 
 
 def _is_gateway_port(port: nb.LogicalRouterPort) -> bool:

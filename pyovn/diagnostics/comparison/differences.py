@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from pyovn.catalogue.evidence import Row
 from pyovn.diagnostics.comparison.compiled import Compilation
-from pyovn.diagnostics.comparison.configured import Configuration
+from pyovn.diagnostics.comparison.configured import Configuration, is_valid_port
 from pyovn.diagnostics.comparison.rules import EVERYTHING, SECURITY, Rule, address_tests, prefix_of
 from pyovn.diagnostics.database.fetch import undone
 from pyovn.diagnostics.database.memory import remembered
@@ -20,7 +20,6 @@ from pyovn.diagnostics.network.words import called, place
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import Table
-from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds, PortOptions
 
@@ -274,7 +273,7 @@ def _missing_routers(network: ReadNetwork, datapath: Datapath, ending: str) -> I
             continue
         for port in northbound.where(nb.LogicalRouterPort, "name", name):
             routers = northbound.where(nb.LogicalRouter, "ports", port.uuid, columns="enabled")
-            if parse_mac(port.mac) is not None and len(routers) == 1 and routers[0].enabled is not False:
+            if is_valid_port(port) and len(routers) == 1 and routers[0].enabled is not False:
                 fact = f"the southbound database lacks Logical_Router_Port {name}{ending}"
                 yield Difference(fact, Row("Logical_Router_Port", name, "name", port.uuid), EVERYTHING)
 

@@ -330,7 +330,9 @@ def clustered(standalone, *, converted_at=0):
     entries = [[None, record] for record in later]
     if converted_at:
         entries.insert(converted_at, [schema | {"version": "7.0.0"}, None])
-    records = [header, *({"term": 1, "index": index, "data": data} for index, data in enumerate(entries, 2))]
+    records = [header]
+    for index, data in enumerate(entries, 2):
+        records += [{"term": 1, "index": index, "data": data}, {"commit_index": index}]
     return b"".join(encode(record, CLUSTER_MAGIC) for record in records)
 
 

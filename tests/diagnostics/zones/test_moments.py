@@ -169,6 +169,14 @@ def differing(northbound, southbound):
     return [each.sentence for each in all_differences(network)]
 
 
+@pytest.mark.parametrize("is_skipped", [False, True])
+def test_router_port_with_a_malformed_network_may_be_skipped(is_skipped):
+    """Upstream's ovn-northd skips such a port."""
+    old, new = two_moments("", "lrp-add r p 00:00:00:00:09:01 10.8.0.1/24 -- set Logical_Router_Port p networks=10.8.0.1")
+    southbound = old[1] if is_skipped else new[1]
+    assert differing(database_from(nb, new[0], "nb"), database_from(sb, southbound, "sb")) == []
+
+
 RELEASES = [*TESTS.glob("*/releases/*.tar.xz"), *TESTS.glob("diagnostics/why/data/*.tar.xz")]
 
 
