@@ -290,9 +290,10 @@ def _global_rows(network: ReadNetwork, provenance: Provenance, ending: str) -> I
         if northbound.options.get(key) != southbound.options.get(key):
             fact = f"NB_Global and SB_Global differ in options:{key}{ending}"
             yield Difference(fact, Row("NB_Global", ".", "options"), EVERYTHING)
-    # On servers, the numbers differ whenever a client waits for a change. `outdated.py` reports that.
-    if northbound.nb_cfg != southbound.nb_cfg and not provenance.is_live:
-        fact = f"NB_Global has nb_cfg {northbound.nb_cfg}, and SB_Global has {southbound.nb_cfg}{ending}"
+    # On servers, the numbers differ whenever a client waits for a change. `outdated.py` reports that. A higher southbound
+    # number is normal for files that are copied in the usual order, because Neutron raises the number as a heartbeat.
+    if northbound.nb_cfg > southbound.nb_cfg and not provenance.is_live:
+        fact = f"NB_Global has nb_cfg {northbound.nb_cfg}, but SB_Global has only {southbound.nb_cfg}{ending}"
         yield Difference(fact, Row("NB_Global", ".", "nb_cfg"), EVERYTHING)
 
 

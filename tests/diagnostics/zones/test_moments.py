@@ -65,7 +65,6 @@ CHANGES = {
     "floating IP of a VM": (WAY_OUT, "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.1", "internet a", "NAT"),
     "load balancer": ("", VIP, "a 10.9.0.1", "Load_Balancer"),
     "backend": (VIP, 'set Load_Balancer web \'vips:"10.9.0.1:22"="10.0.0.77:22"\'', "a 10.9.0.1", "Load_Balancer"),
-    "nb_cfg": ("", "set NB_Global . nb_cfg=1", "a b", "nb_cfg"),
 }
 """For each kind of change: the commands before it, its own, the ends of a question that it concerns, and the row that it names."""
 
@@ -101,6 +100,12 @@ def test_change_that_the_packets_do_not_meet_leaves_the_answer(ends, traffic):
     old, new = two_moments("", f"{DROP} -- lsp-add s new -- lsp-set-addresses new '00:00:00:00:00:07 10.0.0.7'")
     found = asked(new[0], old[1], ends, traffic)
     assert (found.reached, found.certain) == (True, True)
+
+
+def test_only_a_southbound_file_with_a_lower_nb_cfg_is_doubted():
+    old, new = two_moments("", "set NB_Global . nb_cfg=1")
+    assert "NB_Global has nb_cfg 1, but SB_Global has only 0" in asked(new[0], old[1], "a b").sentence
+    assert asked(old[0], new[1], "a b").certain
 
 
 def test_drop_without_its_row_is_not_blamed_on_the_default():
