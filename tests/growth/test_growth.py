@@ -45,7 +45,6 @@ def live_through_tenant(site, number):
 
 def complaints_about(censuses):
     """A line for each sign of a leak in the censuses of one daemon."""
-    first = censuses[0]
     last = censuses[-1]
     for owner in last["entries"]:
         entries = [census["entries"].get(owner, 0) for census in censuses]
