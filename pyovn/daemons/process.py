@@ -55,6 +55,7 @@ class DaemonProcess(ABC):
         self.at_exit: list[Callable[[], None]] = []
         """Called in reverse order when the process ends, unless it is killed."""
         self.replica_links: list[Link] = []
+        self.make_replica: Callable[..., Replica] = Replica
         self._salt = ""
         self.commands = Commands()
         self.commands.register("list-commands", lambda _: self.commands.listing())
@@ -77,7 +78,7 @@ class DaemonProcess(ABC):
 
     def replica(self, schema: ModuleType, remotes: str, **how: Any) -> Replica:
         """A replica of the database at `remotes` (comma-separated). The keyword arguments are passed to `Replica`."""
-        replica = Replica(schema, self.remotes(remotes), **how)
+        replica = self.make_replica(schema, self.remotes(remotes), **how)
         self.replica_links.append(self.link(replica))
         return replica
 

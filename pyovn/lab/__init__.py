@@ -9,13 +9,13 @@ The daemons are those of real hosts (`pyovn.daemons`), and the commands are thos
 - `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
 
 A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only, so
-topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in namespaces (`real/`). Read `network.py`, then
-`node.py`.
+topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in namespaces (`real/`). The northbound database is
+the only list of switches and ports, so `saved/` and `cloud_copy/` can start a lab from databases. Read `network.py`, then `node.py`.
 """
 
+from pyovn.lab.lab_file import load, save
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
-from pyovn.lab.topology_file import load
 from pyovn.lab.vm import Vm
 
-__all__ = ["Failed", "Mistake", "Network", "Vm", "load"]
+__all__ = ["Failed", "Mistake", "Network", "Vm", "load", "save"]

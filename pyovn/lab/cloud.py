@@ -1,5 +1,7 @@
 """Logical switches, routers and VMs. They are created with the command lines that an administrator would type, so simulated and real hosts
 get the same configuration.
+
+The northbound database is the only list of switches, routers and ports. So the builders work alike on the rows of any other program.
 """
 
 from __future__ import annotations
@@ -7,25 +9,38 @@ from __future__ import annotations
 import json
 import re
 import shlex
+from abc import abstractmethod
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import combinations
 
-from pyovn.lab.addressing import LabSwitch, mac_for, parse_address, parse_mac, parse_subnet
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.clouds.known import label
+from pyovn.lab.addressing import Subnet, mac_for, parse_address, parse_mac, parse_subnet
 from pyovn.lab.guest.guest import Guest
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
-from pyovn.lab.mistake import Mistake
+from pyovn.lab.mistake import Failed, Mistake
+from pyovn.lab.names import OUTSIDE, check_name, device_name
 from pyovn.lab.site import LabSite
+from pyovn.lab.switches import DHCP_KEY, SUBNETS_KEY, LabSwitch, addresses_of, conflict, owners_of_port, rows_of, rows_with
+from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
+from pyovn.lab.vm_command import parse_vm_command
+from pyovn.ovsdb.engine.database import Database
+from pyovn.schemas import nb
 
-NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,12}")
-"""Valid names of switches, routers and VMs. A VM's name is also the name of its network device, which Linux limits to 15 characters."""
-OUTSIDE = "outside"
-"""The name of the physical network that routers with an `outside` address connect to, and of the external machine on it."""
-RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "br-phy", OUTSIDE)
-"""Names that the lab or the kernel reserves."""
+MAX_LISTED = 20
+"""The number of names that an error message offers."""
+VM_PORT_TYPES = ("", "localport")
+
+
+def listed(names: Iterable[str]) -> str:
+    """Names for an error message."""
+    every = list(names)
+    rest = f" and {len(every) - MAX_LISTED} more" if len(every) > MAX_LISTED else ""
+    return ", ".join(every[:MAX_LISTED]) + rest
 
 
 def binding(device: str, port: str, *settings: str) -> str:
@@ -35,64 +50,202 @@ def binding(device: str, port: str, *settings: str) -> str:
 
 
 class Cloud(LabSite):
-    """A `LabSite` that can create logical switches, routers and VMs, and keeps them by name."""
+    """A `LabSite` that can create logical switches, routers and VMs."""
 
     bridge_settings = ""
     """Column settings that ovs-vsctl applies to every new bridge."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.switches: dict[str, LabSwitch] = {}
-        self.routers: dict[str, str] = {}
-        """For each router, the name of its gateway host, or "" if the router has no `outside` address."""
         self.vms: dict[str, Vm] = {}
+        self.reserved: dict[str, dict[Address, str]] = {}
+        """For each switch, the addresses that are kept for VMs which do not exist yet, each with the VM's name."""
+
+    @abstractmethod
+    def northbound(self) -> Database:
+        """The present northbound database, which must only be read."""
+
+    # Looking things up
+
+    @property
+    def switches(self) -> dict[str, LabSwitch]:
+        """The logical switches by name."""
+        return {row.name or row.uuid: self._switch_of(row) for row in rows_of(self.northbound(), nb.LogicalSwitch).values()}
+
+    @property
+    def routers(self) -> dict[str, str]:
+        """For each logical router, the name of its preferred gateway host, or "" if it has none."""
+        return {row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()}
+
+    def _switch_of(self, row: nb.LogicalSwitch) -> LabSwitch:
+        return LabSwitch(self.northbound, row.name or row.uuid, row.uuid)
+
+    def _gateway_of(self, router: nb.LogicalRouter) -> str:
+        northbound = self.northbound()
+        candidates: list[nb.GatewayChassis | nb.HAChassis] = []
+        for port in (rows_of(northbound, nb.LogicalRouterPort)[uuid] for uuid in router.ports):
+            candidates += (rows_of(northbound, nb.GatewayChassis)[uuid] for uuid in port.gateway_chassis)
+            if group := rows_of(northbound, nb.HAChassisGroup).get(port.ha_chassis_group or ""):
+                candidates += (rows_of(northbound, nb.HAChassis)[uuid] for uuid in group.ha_chassis)
+        if not candidates:
+            return self.host_of_chassis(router.options.get("chassis", ""))
+        return self.host_of_chassis(max(candidates, key=lambda row: row.priority).chassis_name)
+
+    def host_of_chassis(self, chassis: str) -> str:
+        """The lab's name for the host that has this chassis name or host name."""
+        return chassis
+
+    def find_switch(self, switch: LabSwitch | str) -> LabSwitch:
+        """Look up a switch by its name, its UUID or its cloud's name for it; a `LabSwitch` is accepted too."""
+        name = switch if isinstance(switch, str) else switch.uuid or switch.name
+        northbound = self.northbound()
+        every = rows_of(northbound, nb.LogicalSwitch)
+        rows = [every[name]] if name in every else rows_with(northbound, nb.LogicalSwitch, "name", name)
+        rows = rows or [row for row in every.values() if label(nb.LogicalSwitch, row.external_ids) == name]
+        if len(rows) > 1:
+            raise Mistake(f"{len(rows)} switches have the name {name}; name one by its UUID: {some_of([row.uuid for row in rows])}")
+        if not rows:
+            shown = switch if isinstance(switch, str) else switch.name
+            raise Mistake(f"there is no switch {shown}; the switches are {listed(self.switches) or 'none yet'}")
+        return self._switch_of(rows[0])
+
+    def find_port(self, name: str) -> nb.LogicalSwitchPort:
+        """Look up a logical switch port by its name."""
+        northbound = self.northbound()
+        for port in rows_with(northbound, nb.LogicalSwitchPort, "name", name):
+            return port
+        names = [port.name for port in rows_of(northbound, nb.LogicalSwitchPort).values() if port.type in VM_PORT_TYPES]
+        raise Mistake(f"there is no port {name}; the ports are {listed(names) or 'none yet'}")
+
+    def switch_with(self, port: str) -> LabSwitch:
+        """The switch that has a port. If there is no such port, the result is a switch without a row."""
+        northbound = self.northbound()
+        for row in rows_with(northbound, nb.LogicalSwitchPort, "name", port):
+            for switch in owners_of_port(northbound, nb.LogicalSwitch, row.uuid):
+                return self._switch_of(switch)
+        return LabSwitch(self.northbound, "")
+
+    def names(self) -> list[str]:
+        """The names of all hosts, physical machines and VMs."""
+        return [*self.shells(), *self.vms]
+
+    def has(self, name: str) -> bool:
+        """Whether `find` knows a name."""
+        return name in self.vms or name in self.shells()
+
+    def find(self, name: str) -> Vm:
+        """A VM, a physical machine or a host by its name. All have the methods of a VM."""
+        if name in self.vms:
+            return self.vms[name]
+        if name not in self.shells():
+            raise Mistake(f"there is no host or VM {name}; the hosts and VMs are {listed(self.names())}")
+        return self._physical(name)
+
+    def _physical(self, name: str) -> Vm:
+        """A host with its underlay device, or a physical machine with its first device."""
+        no_switch = LabSwitch(self.northbound, "")
+        if name in self.addresses:
+            return Vm(self, name, name, no_switch, "", (parse_address(self.addresses[name]),), device=UPLINK)
+        addresses = self.switches[name].numbered(1) if name == OUTSIDE and name in self.switches else ()
+        return Vm(self, name, name, no_switch, "", addresses, device="eth0")
 
     def device(self, name: str) -> Guest:
-        """The simulated device of a VM, or a node's device on the underlay network."""
+        """The simulated device of a VM or physical machine, or a node's device on the underlay network."""
         raise Mistake(f"{name} is not simulated; run the system's tools there")
 
     def where(self, name: str, line: str) -> tuple[str, str]:
         """Translate a command line for a host or VM into the host to run it on, and the command line to run there."""
         vm = self.vms.get(name)
-        return (vm.host, f"ip netns exec {name} sh -c {shlex.quote(line)}") if vm else (name, line)
+        if vm is None:
+            return name, line
+        return vm.host, f"ip netns exec {shlex.quote(vm.namespace)} sh -c {shlex.quote(line)}"
+
+    def prepare(self, sender: str, text: str) -> None:
+        """Start the hosts and VMs that a command needs, where they start on demand. `text` has the addresses that it sends to."""
+
+    def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
+        """The name, host and switch of each VM that starts on demand, and has not yet."""
+        return []
+
+    def take_notes(self) -> list[str]:
+        """Remove and return the sentences about things that have started on demand, but differently than expected."""
+        return []
+
+    def shown_name(self, name: str) -> str:
+        """The name that a cloud's user has given to a switch or router, or else its own."""
+        for switch in rows_with(self.northbound(), nb.LogicalSwitch, "name", name):
+            return label(nb.LogicalSwitch, switch.external_ids) or name
+        for router in rows_with(self.northbound(), nb.LogicalRouter, "name", name):
+            return label(nb.LogicalRouter, router.external_ids) or name
+        return name
+
+    def word_for_why(self, name: str) -> str:
+        """The word by which `pyovn why` knows a machine: the port of a VM, or the address of a physical machine."""
+        if not self.has(name) or self.is_host(name):
+            return name
+        machine = self.find(name)
+        return machine.port or machine.address or name
 
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
         """Explain why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`.
         Returns "" if no reason is found.
         """
-        ends = [vm for vm in self.vms.values() if vm.name == source or destination in (vm.name, *map(str, vm.addresses))]
+        ends = [self.find(source)]
+        if self.has(destination):
+            ends.append(self.find(destination))
+        else:
+            ends += (vm for vm in self.vms.values() if destination in map(str, vm.addresses))
         hosts = sorted({vm.host for vm in ends})
         for host in self.stopped.intersection(hosts):
             return f"host {host} is off"
-        switch = self.vms[source].switch
+        switch = ends[0].switch
         if switch.covers(destination) and destination not in re.split(r'[\s"/]', self.nbctl("show")):
-            return f"no port of switch {switch.name} has the address {destination}"
-        cables = {name: self.cable(name) for name in (*(vm.name for vm in ends), *(hosts if len(hosts) > 1 else ()))}
-        faults = [f"the cable of {name} is {describe(cable)}" for name, cable in cables.items() if not cable.up or cable.loss]
-        asked = self.sh(self.hosts()[0], shlex.join(["pyovn", "why", "--json", source, destination, traffic]))
-        answers = [json.loads(asked.out)] if asked.status and asked.out else []
-        return "; ".join([*faults, *("unknown: " * (not each["certain"]) + each["sentence"] for each in answers)])
+            if parse_address(destination) not in switch.owners:
+                return f"no port of switch {switch.name} has the address {destination}"
+        cable_names = [vm.name for vm in ends] + (hosts if len(hosts) > 1 else [])
+        cables = {name: self.cable(name) for name in cable_names}
+        reasons = [f"the cable of {name} is {describe(cable)}" for name, cable in cables.items() if not cable.up or cable.loss]
+        question = ["pyovn", "why", "--json", self.word_for_why(source), self.word_for_why(destination), traffic]
+        asked = self.sh(self.hosts()[0], shlex.join(question))
+        if asked.status and asked.out:
+            answer = json.loads(asked.out)
+            reasons.append(answer["sentence"] if answer["certain"] else f"unknown: {answer['sentence']}")
+        return "; ".join(reasons)
 
-    def _check_name(self, name: str) -> None:
-        if not NAME.fullmatch(name) or name in RESERVED:
-            raise Mistake(f'"{name}" cannot be a name here; use up to 13 letters, digits, "-" and "_"')
-        if any(name in taken for taken in (self.switches, self.routers, self.vms, self.addresses)):
+    def _check_new_name(self, name: str) -> None:
+        """Raise `Mistake` unless a new switch, router or port of the lab can have this name."""
+        self._check_machine_name(name)
+        northbound = self.northbound()
+        if any(rows_with(northbound, table, "name", name) for table in (nb.LogicalSwitch, nb.LogicalRouter)):
             raise Mistake(f"{name} exists already; choose another name")
+
+    def _check_machine_name(self, name: str) -> None:
+        check_name(name)
+        if name in self.vms or name in self.shells():
+            raise Mistake(f"{name} exists already; choose another name")
+
+    def is_host(self, name: str) -> bool:
+        return name in self.addresses
 
     def check_host(self, name: str) -> None:
         """Raise `Mistake` unless the node exists."""
         if name not in self.addresses:
-            raise Mistake(f"there is no host {name}; the hosts are {', '.join(self.hosts())}")
+            raise Mistake(f"there is no host {name}; the hosts are {listed(self.hosts())}")
+
+    # Building
 
     def switch(self, name: str, *subnets: str, dhcp: bool = False) -> LabSwitch:
         """Add a logical switch. Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP."""
-        self._check_name(name)
-        added = LabSwitch(name, tuple(map(parse_subnet, subnets)))
-        if dhcp:
-            added.dhcp = self._offer_dhcp(added)
-        self.nbctl("ls-add", name)
-        self.switches[name] = added
-        return added
+        self._check_new_name(name)
+        planned = LabSwitch(self.northbound, name, planned=tuple(map(parse_subnet, subnets)))
+        return self._add_switch(planned, self._offer_dhcp(planned) if dhcp else "")
+
+    def _add_switch(self, planned: LabSwitch, dhcp: str = "", *further_commands: str) -> LabSwitch:
+        notes = {SUBNETS_KEY: " ".join(map(str, planned.subnets)), DHCP_KEY: dhcp}
+        settings = [f"external_ids:{key}={json.dumps(value)}" for key, value in notes.items() if value]
+        noting = ["--", "set", "Logical_Switch", planned.name, *settings] if settings else []
+        self.nbctl("ls-add", planned.name, *noting, *further_commands)
+        return self.find_switch(planned.name)
 
     def _offer_dhcp(self, switch: LabSwitch) -> str:
         subnet = next((subnet for subnet in switch.subnets if subnet.version == 4 and subnet.num_addresses > 2), None)
@@ -100,13 +253,6 @@ class Cloud(LabSite):
             raise Mistake(f"switch {switch.name}: DHCP needs an IPv4 subnet; add one such as 10.0.0.0/24")
         options = {"server_id": subnet[1], "server_mac": mac_for([subnet[1]]), "router": subnet[1], "lease_time": 3600}
         return self.nbctl("create", "DHCP_Options", f"cidr={subnet}", *(f'options:{key}="{value}"' for key, value in options.items()))
-
-    def find_switch(self, switch: LabSwitch | str) -> LabSwitch:
-        """Look up a switch by name; a `LabSwitch` is accepted too."""
-        name = switch if isinstance(switch, str) else switch.name
-        if name not in self.switches:
-            raise Mistake(f"there is no switch {name}; the switches are {', '.join(self.switches) or 'none yet'}")
-        return self.switches[name]
 
     def acl(self, switch: LabSwitch | str, match: str, action: str, *, priority: int = 1000, direction: str = "to-lport") -> None:
         """Add an ACL to a switch."""
@@ -119,30 +265,154 @@ class Cloud(LabSite):
         vip, *ends = (f"[{each}]:{port}" if version == 6 else f"{each}:{port}" for each in (address, *own))
         self.nbctl("lb-add", f"{name}-{vip}", vip, ",".join(ends), "--", "ls-lb-add", name, f"{name}-{vip}")
 
-    def vm(self, name: str, switch: LabSwitch | str, *, host: str = "", address: str = "", mac: str = "", image: str = "") -> Vm:
-        """Start a VM on a new switch port of the same name.
+    def reserve(self, switch: LabSwitch, name: str, address: Address) -> None:
+        """Keep an address for a VM that is added later."""
+        switch.with_length([address])
+        owner = self.reserved.setdefault(switch.name, {}).setdefault(address, name)
+        if owner != name:
+            raise conflict(address, owner, name)
 
-        `host` defaults to the host with the fewest VMs, and `address` to the next free address of each subnet. With an `image`, a real
-        network starts a container.
+    def vm(
+        self,
+        name: str,
+        switch: LabSwitch | str = "",
+        *,
+        host: str = "",
+        address: str = "",
+        mac: str = "",
+        image: str = "",
+        port: str = "",
+    ) -> Vm:
+        """Start a VM, either on a new port of `switch` that has the VM's name, or on the existing `port`.
+
+        A new port gets `address`, by default the next free address of each subnet. On an existing port, the VM takes its addresses from
+        the port or by DHCP, unless `address` is given. `host` defaults to the port's requested chassis, or else to the host with the
+        fewest VMs. With an `image`, a real network starts a container.
         """
+        if port:
+            return self._vm_on_port(name, self._port_for_vm(port, switch), host=host, address=address, mac=mac, image=image)
+        if not switch:
+            raise Mistake(f"VM {name} needs a switch, or an existing port")
         logical_switch = self.find_switch(switch)
-        self._check_name(name)
-        host = host or min(self.hosts(), key=Counter(vm.host for vm in self.vms.values()).__getitem__)
-        self.check_host(host)
-        addresses = (parse_address(address),) if address else logical_switch.free_addresses()
-        fixed = [each for each in logical_switch.with_length(addresses) if not logical_switch.dhcp or ":" in each]
+        self._check_new_name(name)
+        if rows_with(self.northbound(), nb.LogicalSwitchPort, "name", name):
+            raise Mistake(f"a port {name} exists already; choose another name, or start the VM on it with port={name}")
+        host = self._choose_host(host)
+        reserved = self.reserved.get(logical_switch.name, {})
+        addresses = (parse_address(address),) if address else logical_switch.free_addresses(reserved)
+        interfaces = logical_switch.with_length(addresses)
         mac = parse_mac(mac) if mac else mac_for(addresses, len(self.vms))
-        logical_switch.give(name, *addresses, mac)
-        options = ("--", "lsp-set-dhcpv4-options", name, logical_switch.dhcp) if logical_switch.dhcp else ()
-        self.nbctl("lsp-add", logical_switch.name, name, "--", "lsp-set-addresses", name, " ".join([mac, *map(str, addresses)]), *options)
-        self.add_namespace(host, name, image)
-        self.plug(host, name, mac, fixed, port=name)
-        vm = self.vms[name] = Vm(self, name, host, logical_switch, mac, addresses)
-        if len(fixed) < len(addresses):
-            self.sync()
-            self.must(host, f"ip netns exec {name} dhclient {name}")
+        logical_switch.check_free(name, *addresses, mac)
+
+        dhcp = logical_switch.dhcp
+        commands = ["lsp-add", logical_switch.uuid if self._is_ambiguous(logical_switch) else logical_switch.name, name]
+        commands += ["--", "lsp-set-addresses", name, " ".join([mac, *map(str, addresses)])]
+        if dhcp:
+            commands += ["--", "lsp-set-dhcpv4-options", name, dhcp]
+        self.nbctl(*commands)
+        vm = Vm(self, name, host, logical_switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=bool(dhcp))
+        return self._boot(vm, interfaces, image)
+
+    def run_vm_command(self, words: Sequence[str]) -> Vm:
+        """Carry out the command `vm WORD…`."""
+        request = parse_vm_command(words)
+        return self.vm(request.name, request.switch, host=request.host, address=request.address, mac=request.mac, port=request.port)
+
+    def _is_ambiguous(self, switch: LabSwitch) -> bool:
+        return len(rows_with(self.northbound(), nb.LogicalSwitch, "name", switch.name)) != 1
+
+    def _choose_host(self, host: str) -> str:
+        loads = Counter(vm.host for vm in self.vms.values())
+        host = host or min(self.hosts_for_vms(), key=loads.__getitem__)
+        self.check_host(host)
+        return host
+
+    def hosts_for_vms(self) -> Sequence[str]:
+        """The hosts among which new VMs are spread."""
+        return self.hosts()
+
+    def _port_for_vm(self, name: str, switch: LabSwitch | str) -> nb.LogicalSwitchPort:
+        # Wait for ovn-northd, which may have yet to assign the port's addresses.
+        self.sync()
+        port = self.find_port(name)
+        if port.type not in VM_PORT_TYPES:
+            raise Mistake(f"port {name} has the type {port.type}; a VM needs a port without a type")
+        if switch and self.find_switch(switch) != self.switch_with(name):
+            raise Mistake(f"port {name} is on switch {self.switch_with(name).name}; leave the switch out")
+        for other in self.vms.values():
+            if other.port == name and port.type != "localport":
+                raise Mistake(f"port {name} has the VM {other.name} already")
+        return port
+
+    def _vm_on_port(self, name: str, port: nb.LogicalSwitchPort, *, host: str, address: str, mac: str, image: str) -> Vm:
+        self._check_machine_name(name)
+        switch = self.switch_with(port.name)
+        own_mac, addresses = addresses_of(port)
+        interfaces = [f"{each}/{switch.subnet_of(each).prefixlen}" for each in addresses]
+        if address:
+            addresses = (parse_address(address.partition("/")[0]),)
+            subnet = parse_subnet(address, strict=False) if "/" in address else switch.subnet_of(addresses[0])
+            interfaces = [f"{addresses[0]}/{subnet.prefixlen}"]
+        mac = parse_mac(mac) if mac else own_mac or mac_for(addresses, len(self.vms))
+        uses_dhcp = port.dhcpv4_options is not None and not address
+        host = self._host_for(port, host)
+        vm = Vm(self, name, host, switch, mac, addresses, port=port.name, device=device_name(name), uses_dhcp=uses_dhcp)
+        return self._boot(vm, interfaces, image)
+
+    def _host_for(self, port: nb.LogicalSwitchPort, host: str) -> str:
+        """The host for the VM of an existing port. `host` is the user's choice, if any."""
+        if port.parent_name:
+            parent = self._parent_of(port)
+            if host not in ("", parent.host):
+                raise Mistake(f"port {port.name} is nested in the VM {parent.name}, which is on {parent.host}; leave the host out")
+            return parent.host
+        requested = [self.host_of_chassis(chassis) for chassis in port.options.get("requested-chassis", "").split(",") if chassis]
+        if not requested:
+            return self._choose_host(host)
+        host = host or requested[0]
+        if host not in requested or not self.is_host(host):
+            remedy = f"set its options:requested-chassis to one of {listed(self.hosts_for_vms())}, and start the VM there"
+            raise Mistake(f"port {port.name} can be bound only on {' or '.join(requested)}; {remedy}")
+        return self._choose_host(host)
+
+    def _parent_of(self, port: nb.LogicalSwitchPort) -> Vm:
+        for vm in self.vms.values():
+            if vm.port == port.parent_name:
+                return vm
+        raise Mistake(f"port {port.name} is nested in port {port.parent_name}; start a VM on that port first")
+
+    def _boot(self, vm: Vm, interfaces: Sequence[str], image: str) -> Vm:
+        """Create a VM's namespace and device, and configure its addresses and routes. DHCP replaces the IPv4 `interfaces`."""
+        static = [interface for interface in interfaces if ":" in interface or not vm.uses_dhcp]
+        self.add_namespace(vm.host, vm.namespace, image)
+        for line in self._device_for(vm, self.find_port(vm.port)):
+            self.must(vm.host, line)
+        self._configure(vm.host, vm.device, vm.mac, static)
+        self.vms[vm.name] = vm
+        if vm.uses_dhcp:
+            self._obtain_lease(vm)
         self._route(vm)
         return vm
+
+    def _device_for(self, vm: Vm, port: nb.LogicalSwitchPort) -> list[str]:
+        """The command lines that create a VM's device. That of a nested port is a VLAN on the device of its parent."""
+        if port.parent_name:
+            parent = self._parent_of(port)
+            if not port.tag:
+                raise Mistake(f"port {port.name} is nested in port {port.parent_name}, but has no tag")
+            within = f"ip -n {shlex.quote(parent.namespace)} link"
+            adding = f"{within} add link {shlex.quote(parent.device)} name {vm.device} type vlan id {port.tag}"
+            return [adding, f"{within} set dev {vm.device} netns {vm.namespace}"]
+        lines = [*self.new_device(vm.device, port.name)]
+        if version := port.options.get("iface-id-ver"):
+            lines.append(shlex.join(["ovs-vsctl", "set", "interface", vm.device, f"external_ids:iface-id-ver={json.dumps(version)}"]))
+        return lines
+
+    def _obtain_lease(self, vm: Vm) -> None:
+        self.sync()
+        if self.sh(vm.host, f"ip netns exec {vm.namespace} dhclient {vm.device}").status:
+            reason = self.sh(self.hosts()[0], shlex.join(["pyovn", "why", vm.port, "dhcp"])).out.partition("\n")[0]
+            raise Failed(f"{vm.name} has started, but DHCP has given it no address; `pyovn why` says: {reason}")
 
     def add_namespace(self, host: str, name: str, image: str = "") -> None:
         self.must(host, f"ip netns add {shlex.quote(name)}")
@@ -151,6 +421,9 @@ class Cloud(LabSite):
         """Create the device `name` in the namespace `name`, configure it, and bind it to the logical port `port`."""
         for line in self.new_device(name, port):
             self.must(host, line)
+        self._configure(host, name, mac, addresses)
+
+    def _configure(self, host: str, name: str, mac: str, addresses: Sequence[str]) -> None:
         settings = [["link", "set", "dev", "lo", "up"], ["link", "set", "dev", name, "address", mac, "up"]]
         settings += (["addr", "add", address, "dev", name, *["nodad"] * (":" in address)] for address in addresses)
         for words in settings:
@@ -162,9 +435,17 @@ class Cloud(LabSite):
 
     def _route(self, vm: Vm) -> None:
         """Give the VM default routes through its switch's router, unless DHCP does."""
-        for subnet, gateway in zip(vm.switch.subnets, vm.switch.gateways):
-            if any(own in subnet for own in vm.addresses) and not (vm.switch.dhcp and gateway.version == 4):
-                self.must(vm.host, f"ip -n {vm.name} route replace default via {gateway}")
+        versions = (6,) if vm.uses_dhcp else (4, 6)
+        for version in versions:
+            subnets = [vm.switch.subnet_of(own) for own in vm.addresses if own.version == version]
+            gateways = (self.gateway_in(vm.switch, subnet) for subnet in subnets)
+            gateway = next(filter(None, gateways), None)
+            if gateway is not None:
+                self.must(vm.host, f"ip -n {vm.namespace} route replace default via {gateway}")
+
+    def gateway_in(self, switch: LabSwitch, subnet: Subnet) -> Address | None:
+        """The default gateway for the VMs in a subnet of a switch."""
+        return switch.gateway_in(subnet)
 
     def router(self, name: str, *switches: LabSwitch | str, outside: str = "", gateway: str = "") -> None:
         """Add a router between switches.
@@ -172,7 +453,7 @@ class Cloud(LabSite):
         With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside` through the host
         `gateway`, with SNAT. An external machine there has the network's first address.
         """
-        self._check_name(name)
+        self._check_new_name(name)
         connected = [self.find_switch(switch) for switch in switches]
         beyond = [self._outside(name, outside)] if outside else []
         self.check_host(gateway or self.hosts()[0])
@@ -185,41 +466,39 @@ class Cloud(LabSite):
         self.nbctl("lr-add", name)
         for switch in connected:
             self._connect(name, switch, switch.free_addresses() if switch.gateways else switch.numbered(1))
-        self.routers[name] = (gateway or self.hosts()[-1]) if outside else ""
         for physical in beyond:
-            self._leave(name, connected, physical, parse_address(outside.partition("/")[0]))
+            self._leave(name, connected, physical, parse_address(outside.partition("/")[0]), gateway or self.hosts()[-1])
 
     def _connect(self, router: str, switch: LabSwitch, addresses: tuple[Address, ...]) -> None:
         """Connect a switch to a router. The first router of a switch becomes the gateway of its VMs."""
         port, mac = f"{router}-{switch.name}", mac_for(addresses)
-        switch.give(router, *addresses, mac)
+        switch.check_free(router, *addresses, mac)
+        is_first = not switch.gateways
         self.nbctl(
             "lrp-add", router, port, mac, *switch.with_length(addresses), "--", "lsp-add-router-port", switch.name,
             f"{switch.name}-{router}", port,
         )  # fmt: skip
-        if not switch.gateways:
-            switch.gateways = addresses
+        if is_first:
             for vm in self.vms.values():
-                if vm.switch is switch:
+                if vm.switch == switch and vm.is_routed_by_lab:
                     self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
         """The logical switch for the physical network `outside`: the existing one, or a new `LabSwitch` that is not in the northbound
         yet.
         """
-        switch = self.switches.get(OUTSIDE) or LabSwitch(OUTSIDE, (parse_subnet(address, strict=False),))
+        switch = self.switches.get(OUTSIDE) or LabSwitch(self.northbound, OUTSIDE, planned=(parse_subnet(address, strict=False),))
         if parse_address(address.partition("/")[0]) in switch.numbered(1):
             raise Mistake(f"{switch.numbered(1)[0]} is the address of the external machine; give router {router} another one")
         return switch
 
-    def _leave(self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address) -> None:
+    def _leave(self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address, gateway: str) -> None:
         """Connect a router to the physical network, with a gateway chassis, a default route and SNAT for its switches."""
-        if OUTSIDE not in self.switches:
+        if not physical.uuid:
             self.connect_outside(physical.with_length(physical.numbered(1))[0])
-            self.nbctl("ls-add", OUTSIDE, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
-            self.switches[OUTSIDE] = physical
+            physical = self._add_switch(physical, "", "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
         self._connect(router, physical, (own,))
-        self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", self.routers[router])
+        self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", gateway)
         self.nbctl("lr-route-add", router, str(EVERYWHERE[own.version]), str(physical.numbered(1)[0]))
         for subnet in (subnet for switch in switches for subnet in switch.subnets if subnet.version == own.version):
             self.nbctl("lr-nat-add", router, "snat", str(own), str(subnet))

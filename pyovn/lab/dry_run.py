@@ -1,15 +1,53 @@
-"""A dry run of a network. It records the command lines without running them, to find mistakes and to preview them."""
+"""A dry run of a network. It records the command lines, to find mistakes and to preview them.
+
+Only the builders' `ovn-nbctl` commands take effect, on a database in memory, because the next builder reads their rows.
+"""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
+from functools import cache
+from io import StringIO
+from typing import Any
 
+from pyovn.cli import nbctl
+from pyovn.cli.ctl import session
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change
+from pyovn.lab.mistake import Failed
 from pyovn.lab.shell import Outcome
 from pyovn.lab.underlay import UPLINK
-from pyovn.lab.world import World
+from pyovn.lab.vm import Vm
+from pyovn.lab.vm_command import parse_vm_command
+from pyovn.lab.world import World, uuid_source
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.protocol.wire import transact_json
+from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.schemas import nb
+
+
+class _Client:
+    """A `Client` of a database in this process."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    def call(self, method: str, params: list[Any], /) -> Any:
+        if method == "get_schema":
+            return _schema_json()
+        return transact_json(self._database, params[1:])
+
+    def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
+        return []
+
+    def close(self) -> None: ...
+
+
+@cache
+def _schema_json() -> Any:
+    return schema_of(nb).to_json()
 
 
 class DryRun(Cloud):
@@ -20,6 +58,17 @@ class DryRun(Cloud):
         self.lines: list[tuple[str, str]] = []
         """The recorded command lines, as (host, line)."""
         self._machines: list[str] = []
+        self._northbound = Database(schema_of(nb), tables_of(nb), uuid_source("dry run"))
+
+    def northbound(self) -> Database:
+        return self._northbound
+
+    def nbctl(self, *words: str) -> str:
+        super().nbctl(*words)
+        out, err = StringIO(), StringIO()
+        if session.run(nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: _Client(self._northbound)):
+            raise Failed(err.getvalue())
+        return out.getvalue().strip()
 
     def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> None:
         self.addresses[name] = address
@@ -34,15 +83,24 @@ class DryRun(Cloud):
         return [*self.addresses, *self._machines]
 
     def sh(self, host: str, line: str) -> Outcome:
-        """Record a command line. The output is a dummy uuid, because building a network uses no other output."""
+        """Record a command line, without running it."""
         self.lines.append((host, line))
-        return Outcome("UUID")
+        return Outcome()
 
     def read_file(self, host: str, path: str) -> bytes:
         raise FileError("No such file or directory")
 
+    def run_vm_command(self, words: Sequence[str]) -> Vm:
+        """Only note the VM, because the commands that create its port have not run."""
+        request = parse_vm_command(words)
+        self._check_machine_name(request.name)
+        host = self._choose_host(request.host)
+        self.lines.append((host, shlex.join(["vm", *words])))
+        self.vms[request.name] = Vm(self, request.name, host, self.switch_with(""), "")
+        return self.vms[request.name]
+
     def cable(self, name: str, *settings: str) -> Link:
-        if name not in self.vms:
+        if not self.has(name):
             self.check_host(name)
         return change(Link(World(), name), settings)
 

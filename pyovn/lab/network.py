@@ -17,12 +17,18 @@ from pyovn.lab.mistake import Mistake
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.programs import ovn_tools
 from pyovn.lab.shell import Outcome
+from pyovn.lab.switches import LabSwitch, rows_of
 from pyovn.lab.underlay import UPLINK, Underlay
+from pyovn.lab.vm import Vm
 from pyovn.lab.world import World
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
+from pyovn.schemas import sb
 
 T = TypeVar("T", bound=Table)
 TUTORIALS = Path(__file__).with_name("tutorials")
+ELECTION_S = 6.0
+"""The time in which BFD sessions come up, and a gateway port reaches its preferred host."""
 
 
 class Network(Cloud):
@@ -74,6 +80,9 @@ class Network(Cloud):
 
     def sh(self, host: str, line: str) -> Outcome:
         """Run a command line on a host, or in a VM."""
+        if host not in self.nodes:
+            host = self.find(host).name
+            self.prepare(host, line)
         host, line = self.where(host, line)
         if host in self.nodes and not self.nodes[host].running:
             return Outcome(err=f"host {host} is off\n", status=1)
@@ -112,20 +121,68 @@ class Network(Cloud):
         self.stopped = {name for name, node in self.nodes.items() if not node.running}
 
     def device(self, name: str) -> Guest:
-        """The device of a VM, or that of a node in the underlay."""
-        if name not in self.vms:
-            self.check_host(name)
+        """The device of a VM or a physical machine, or that of a node in the underlay."""
+        machine = self.find(name)
+        if name in self.nodes:
             return self.nodes[name].uplink
-        for device in self.nodes[self.vms[name].host].devices.within(name):
-            return device
-        raise Mistake(f"{name} no longer has a network device")
+        devices = self.host(machine.host).devices
+        for device in (devices.find(machine.device, machine.namespace), *devices.within(machine.namespace)):
+            if device is not None:
+                return device
+        raise Mistake(f"{name} no longer has a network device" if name in self.vms else f"{name} has no network device")
+
+    def _physical(self, name: str) -> Vm:
+        machine = super()._physical(name)
+        devices = [self.nodes[name].uplink] if name in self.nodes else self.machines[name].devices.within("")
+        # A machine on a VLAN has its addresses on a device above its card.
+        devices.sort(key=lambda device: bool(device.vlans))
+        if devices:
+            machine.device = devices[0].name
+            machine.mac = devices[0].mac
+            own = (interface.ip for device in devices for interface in device.stack.routing.addresses)
+            machine.addresses = tuple(address for address in own if not address.is_link_local) or machine.addresses
+        return machine
+
+    def _obtain_lease(self, vm: Vm) -> None:
+        super()._obtain_lease(vm)
+        # A relayed DHCP server may give an address that the port does not list.
+        leased = vm.guest.dhcp.address
+        if leased is not None and leased.ip not in vm.addresses:
+            vm.addresses = (leased.ip, *vm.addresses)
+
+    def _central(self) -> Central:
+        central = self.nodes[self.hosts()[0]].central if self.nodes else None
+        if central is None:
+            raise Mistake("the network has no central node yet; add one with node(NAME, ADDRESS, central=True)")
+        return central
+
+    def northbound(self) -> Database:
+        return self._central().nb
+
+    def southbound(self) -> Database:
+        """The present southbound database, which must only be read."""
+        return self._central().sb
+
+    def settle(self) -> None:
+        """Wait until hosts that have just started have their flows, and their gateways are elected."""
+        self.sync()
+        if any(len(group.ha_chassis) > 1 for group in rows_of(self.southbound(), sb.HAChassisGroup).values()):
+            self.wait(ELECTION_S)
+            self.sync()
+
+    def host_of_chassis(self, chassis: str) -> str:
+        for name, node in self.nodes.items():
+            settings = node.ovn_controller.settings
+            if chassis in (settings.get("system-id"), settings.get("hostname")):
+                return name
+        return chassis
 
     def cable(self, name: str, *settings: str) -> Link:
-        """The cable of a node or VM. `settings` such as `loss=5%` or `down` are applied to it first."""
+        """The cable of a node, physical machine or VM. `settings` such as `loss=5%` or `down` are applied to it first."""
         return change(self.device(name).link, settings)
 
     def capture(self, name: str, match: str = "1") -> CapturedFrames:
-        """Start capturing on the device of a node or VM. Only frames that satisfy the OVN match are recorded."""
+        """Start capturing on the device of a node, physical machine or VM. Only frames that satisfy the OVN match are recorded."""
         return CapturedFrames(self.device(name), match)
 
     def rows(self, table: type[T]) -> list[T]:
@@ -140,7 +197,16 @@ class Network(Cloud):
         self.nodes[host].central = self.nodes[self.hosts()[0]].central
 
     def guest(self, node: str, name: str, mac: str, address: str, *, port: str) -> Guest:
-        """Start a guest in a namespace of its own and bind it to a logical port."""
+        """Start a VM with a device, a namespace and an address of the caller's choice, on a port that need not exist yet. Returns its
+        device; `vms[name]` has the VM.
+        """
         self.add_namespace(node, name)
         self.plug(node, name, mac, [address], port=port)
-        return self.nodes[node].devices.within(name)[0]
+        guest = self.nodes[node].devices.within(name)[0]
+        if name not in self.shells():
+            has_northbound = self.nodes[self.hosts()[0]].central is not None
+            switch = self.switch_with(port) if has_northbound else LabSwitch(self.northbound, "")
+            given = guest.stack.routing.addresses
+            addresses = tuple(each.ip for each in given if not each.ip.is_link_local and not each.ip.is_unspecified)
+            self.vms[name] = Vm(self, name, node, switch, guest.mac, addresses, port=port, device=name, is_routed_by_lab=False)
+        return guest

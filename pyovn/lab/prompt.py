@@ -6,16 +6,22 @@ import re
 import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from typing import Any
 
-from pyovn.lab.cloud import OUTSIDE, Cloud
+from pyovn.core.listing import some_of
+from pyovn.lab import vm_command
+from pyovn.lab.cloud import Cloud, listed
 from pyovn.lab.files import FileError
+from pyovn.lab.lab_file import SUFFIX as SAVED_SUFFIX
+from pyovn.lab.lab_file import saved
 from pyovn.lab.link import describe
 from pyovn.lab.mistake import Failed, Mistake
-from pyovn.lab.prompt_words import changes, completions, is_ovn_program, with_addresses
+from pyovn.lab.names import OUTSIDE
+from pyovn.lab.network import Network
+from pyovn.lab.prompt_words import changes, completions, is_ovn_program, may_change_northbound, with_addresses
 from pyovn.lab.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.topology_file import SUFFIXES, Topology
 from pyovn.lab.topology_formats import written
-from pyovn.lab.underlay import UPLINK
 
 STARTING_S = 1.0
 """The seconds that the prompt waits for an iperf3 server or a tcpdump to start."""
@@ -43,7 +49,8 @@ class Prompt:
     """The interactive prompt of one network, with its history and running captures."""
 
     cloud: Cloud
-    topology: Topology
+    topology: Topology | None
+    """The topology file from which the network was built; None for a copy of a cloud."""
     write_file: Callable[[str, bytes], None] = _no_files
     """Writes a file on the real file system, outside the lab."""
     is_watched: bool = False
@@ -56,7 +63,7 @@ class Prompt:
 
     def introduction(self) -> str:
         """The greeting for a new user."""
-        vms = list(self.cloud.vms)
+        vms = list(self.cloud.vms) or [name for name, _, _ in self.cloud.dormant_vms()[:2]]
         ideas = [f"{vms[0]} ping -c 3 {vms[-1]}", "pingall"] if vms else []
         return f"{show(self, []).out}\nTry:  {'    '.join([*ideas, f'{self.cloud.hosts()[-1]} ovs-vsctl show', 'graph', 'help'])}\n"
 
@@ -68,33 +75,56 @@ class Prompt:
             outcome = self._dispatch(first, rest.strip())
         except (Mistake, Failed) as error:
             outcome = Outcome(err=f"{str(error).strip()}\n", status=1)
-        return outcome + Outcome("".join(self._captured()), status=outcome.status)
+        notes = "".join(f"note: {note}\n" for note in self.cloud.take_notes())
+        return Outcome(err=notes) + outcome + Outcome("".join(self._captured()), status=outcome.status)
 
     def complete(self, line: str) -> list[str]:
         """The Tab completions for the last word of a line."""
         return completions(self.cloud, [*COMMANDS, "exit"], line)
 
     def _dispatch(self, first: str, rest: str) -> Outcome:
-        names = [*self.cloud.shells(), *self.cloud.vms]
-        if first in names:
+        is_command = first in COMMANDS or is_ovn_program(first)
+        if first in self.cloud.vms or first in self.cloud.shells() or (not is_command and self.cloud.has(first)):
             return self._run_on(first, rest)
         if first in COMMANDS:
             return COMMANDS[first].run(self, _words(rest))
         if is_ovn_program(first):
-            return self._run_on(names[0], f"{first} {rest}")
-        fact = f"{first}: not a host, VM or command; the hosts and VMs are {', '.join(names)}; `help` lists the commands"
+            return self._run_on(self.cloud.hosts()[0], f"{first} {rest}")
+        fact = f"{first}: not a host, VM or command; the hosts and VMs are {listed(self.cloud.names())}; `help` lists the commands"
         return Outcome(err=f"{fact}\n", status=NO_SUCH_PROGRAM)
 
     def _run_on(self, name: str, command: str) -> Outcome:
         if not command:
             raise Mistake(f"{name}: a command is required, for example `{name} ip addr`")
         self.cloud.sync()
-        if (test := re.fullmatch(r"iperf3? +(\S+)(.*)", command)) and test[1] in (*self.cloud.vms, *self.cloud.shells()):
+        if (test := re.fullmatch(r"iperf3? +(\S+)(.*)", command)) and self.cloud.has(test[1]):
             return self._iperf(name, test[1], test[2])
         command = with_addresses(self.cloud, command)
-        outcome = (self.cloud.show if self.is_watched else self.cloud.sh)(name, command)
+        if self.topology is not None and may_change_northbound(command):
+            return self._run_on_northbound(name, command)
+        outcome = self._execute(name, command)
         if outcome.status == 0 and changes(command):
             self.typed.append(f"{name} {command}")
+        return outcome
+
+    def _execute(self, name: str, command: str) -> Outcome:
+        run = self.cloud.show if self.is_watched else self.cloud.sh
+        return run(name, command)
+
+    def _run_on_northbound(self, name: str, command: str) -> Outcome:
+        """Run a line, and note it for the topology file if it has changed the northbound database, even if it has failed afterwards."""
+        from pyovn.lab.saved.topology import configuration_of, without_uuids
+
+        try:
+            before = configuration_of(self.cloud.northbound())
+            repeatable = without_uuids(self.cloud.northbound(), command)
+        except Failed:
+            # The central node of a real network is stopped.
+            return self._execute(name, command)
+        outcome = self._execute(name, command)
+        has_changed = configuration_of(self.cloud.northbound()) != before
+        if has_changed or (outcome.status == 0 and changes(command)):
+            self.typed.append(f"{name} {repeatable}" + (" || true" if outcome.status else ""))
         return outcome
 
     def _iperf(self, client: str, server: str, options: str) -> Outcome:
@@ -125,23 +155,53 @@ def _printed(lines: list[str], status: int = 0) -> Outcome:
 
 def show(prompt: Prompt, words: list[str]) -> Outcome:
     """List the hosts with their VMs, the switches and the routers."""
-    cloud, lines = prompt.cloud, []
-    for host in cloud.hosts():
-        there = (f"{vm.name} ({vm.address or vm.mac})" for vm in cloud.vms.values() if vm.host == host)
-        lines.append(f"host {host}{' (off)' * (host in cloud.stopped)}: {', '.join(there) or 'no VMs'}")
+    cloud = prompt.cloud
+    dormant = cloud.dormant_vms()
+    lines = []
+    for host in (name for name in cloud.names() if cloud.is_host(name)):
+        names = [f"{vm.name} ({vm.address or vm.mac})" for vm in cloud.vms.values() if vm.host == host]
+        waiting = [name for name, its_host, _ in dormant if its_host == host]
+        lines.append(f"host {host}{_state_of(cloud, host)}: {_vms_text(names, waiting)}")
+    for name in cloud.shells():
+        if not cloud.is_host(name) and not (name == OUTSIDE and name in cloud.switches):
+            lines.append(f"machine {name}: {', '.join(map(str, cloud.find(name).addresses)) or 'no address'}")
     for name, switch in cloud.switches.items():
-        on = f"the machine {name} ({switch.numbered(1)[0]})" if name == OUTSIDE else ""
-        on += ", ".join(vm.name for vm in cloud.vms.values() if vm.switch is switch)
-        lines.append(f"switch {' '.join([name, *map(str, switch.subnets)])}: {on or 'no VMs'}")
-    lines += (f"router {name}{gateway and f', with its gateway on {gateway}'}" for name, gateway in cloud.routers.items())
+        names = [f"the machine {name} ({switch.numbered(1)[0]})"] if name == OUTSIDE and switch.subnets else []
+        names += (vm.name for vm in cloud.vms.values() if vm.switch == switch)
+        waiting = [name for name, _, its_switch in dormant if its_switch == switch]
+        lines.append(f"switch {' '.join([cloud.shown_name(name), *map(str, switch.subnets)])}: {_vms_text(names, waiting)}")
+    for name, gateway in cloud.routers.items():
+        lines.append(f"router {cloud.shown_name(name)}" + (f", with its gateway on {gateway}" if gateway else ""))
     return _printed(lines)
 
 
+def _state_of(cloud: Cloud, host: str) -> str:
+    if host in cloud.stopped:
+        return " (off)"
+    return "" if host in cloud.addresses else " (starts on demand)"
+
+
+def _vms_text(started: list[str], dormant: list[str]) -> str:
+    parts = [", ".join(started)] if started else []
+    if dormant:
+        parts.append(f"{some_of(dormant)} on demand")
+    return "; ".join(parts) or "no VMs"
+
+
+def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
+    """Start a VM on an existing port, or on a new port of a switch."""
+    vm = prompt.cloud.run_vm_command(words)
+    prompt.typed.append(" ".join(["vm", *words]))
+    addresses = ", ".join(map(str, vm.addresses)) or "no address"
+    return Outcome(f"{vm.name} runs on {vm.host}, with {addresses}\n")
+
+
 def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
-    """Ping every VM from every other; prints a table of the results, and the reasons for the first failures."""
-    vms = [vm for vm in prompt.cloud.vms.values() if vm.address]
+    """Ping every VM from every other, or only the named ones; prints a table of the results, and the reasons for the first failures."""
+    chosen = [prompt.cloud.find(name) for name in words] or prompt.cloud.vms.values()
+    vms = [vm for vm in chosen if vm.address]
     if not vms:
-        raise Mistake("there are no VMs with addresses")
+        raise Mistake("there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else ""))
     prompt.cloud.sync()
     pings = {(vm, other): vm.ping(other, sync=False) for vm in vms for other in vms if vm is not other}
     rows = [["", *(vm.name for vm in vms)]]
@@ -166,10 +226,8 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
 
 
 def why(prompt: Prompt, words: list[str]) -> Outcome:
-    """Run `pyovn why`. The machine `outside` is in no database, so the question names it by its address."""
-    physical = prompt.cloud.switches.get(OUTSIDE)
-    if physical is not None and not any(vm.switch is physical for vm in prompt.cloud.vms.values()):
-        words = [str(physical.numbered(1)[0]) if word == OUTSIDE else word for word in words]
+    """Run `pyovn why`, which knows a VM by its port, and a physical machine by its address."""
+    words = [prompt.cloud.word_for_why(word) for word in words]
     return on_central_node("why")(prompt, words)
 
 
@@ -184,14 +242,17 @@ def show_map(prompt: Prompt, words: list[str]) -> Outcome:
 def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     """Start showing the packets of a VM or host after each command line. `tcpdump off` ends all captures."""
     cloud, (name, *rest) = prompt.cloud, words or [""]
-    if name not in ("off", *cloud.vms, *cloud.shells()):
+    if name != "off" and not cloud.has(name):
         raise Mistake("name a VM or a host, as in `tcpdump vm1 icmp`; `tcpdump off` ends it")
     for ended in [prompt.captures.pop(each) for each in list(prompt.captures) if name in ("off", each)]:
         cloud.sh(ended.host, f"kill {ended.pid}")
     if name == "off":
         return Outcome()
-    host, within = (cloud.vms[name].host, f"ip netns exec {name} ") if name in cloud.vms else (name, "")
-    device, file = name if within else UPLINK if name in cloud.addresses else "eth0", f"/run/{name}.pcap"
+    machine = cloud.find(name)
+    host = machine.host
+    within = f"ip netns exec {machine.namespace} " if machine.namespace else ""
+    device = machine.device
+    file = f"/run/{machine.namespace or name}.pcap"
     pid = cloud.must(host, f"{within}tcpdump -U --immediate-mode -Z root -i {device} -w {file} 2> /dev/null & echo $!").strip()
     cloud.wait(STARTING_S)
     capture = Watched(host, pid, shlex.join(["tcpdump", "-n", "-r", file, *rest]))
@@ -228,9 +289,9 @@ def wait(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def _host_and_daemon(prompt: Prompt, words: list[str]) -> tuple[str, str]:
-    hosts = prompt.cloud.hosts()
+    hosts = [name for name in prompt.cloud.names() if prompt.cloud.is_host(name)]
     if not words or words[0] not in hosts or len(words) > 2:
-        raise Mistake(f"expected a host, optionally followed by one of its daemons; the hosts are {', '.join(hosts)}")
+        raise Mistake(f"expected a host, optionally followed by one of its daemons; the hosts are {listed(hosts)}")
     return words[0], words[1] if len(words) == 2 else ""
 
 
@@ -249,25 +310,66 @@ def start(prompt: Prompt, words: list[str]) -> Outcome:
 def links(prompt: Prompt, words: list[str]) -> Outcome:
     """List the cables with their faults, or change the settings of one cable."""
     names = [*prompt.cloud.hosts(), *prompt.cloud.vms]
-    if words and words[0] not in names:
-        raise Mistake(f"{words[0]}: no such cable; the names are {', '.join(names)}")
+    if words and not prompt.cloud.has(words[0]):
+        raise Mistake(f"{words[0]}: no such cable; the names are {listed(prompt.cloud.names())}")
     cables = {name: prompt.cloud.cable(name, *words[1:]) for name in words[:1] or names}
     return _printed([f"{name}: {describe(each)}" + f" ({each.dropped} frames lost)" * bool(each.dropped) for name, each in cables.items()])
 
 
 def save(prompt: Prompt, words: list[str]) -> Outcome:
-    """Write or print the topology file of this network, including its cables and the commands that were typed."""
-    cloud, file = prompt.cloud, " ".join(words)
-    if file and not file.lower().endswith(SUFFIXES):
-        file += SUFFIXES[0]
-    names = [name for name in (*cloud.hosts(), *cloud.vms) if cloud.where(name, "")[0] not in cloud.stopped]
-    cables = {name: state.removeprefix("up ") for name in names if (state := describe(cloud.cable(name))) != "up"}
-    content = {**prompt.topology.content, "commands": [*prompt.topology.commands, *prompt.typed], "cable": cables}
-    text = written({key: value for key, value in content.items() if value}, as_yaml=file.lower().endswith(SUFFIXES[1:]))
+    """Write the whole lab to FILE.lab, or an editable topology to FILE.toml or FILE.yaml. A name without these endings gets each file
+    that is possible, and without a name the topology is printed.
+    """
+    file = " ".join(words)
+    if file.lower().endswith(SAVED_SUFFIX):
+        return _save_lab(prompt, file)
+    if not file or file.lower().endswith(SUFFIXES):
+        return _save_topology(prompt, file)
+    outcome = Outcome()
+    if prompt.topology is not None:
+        outcome += _save_topology(prompt, file + SUFFIXES[0])
+    if isinstance(prompt.cloud, Network):
+        outcome += _save_lab(prompt, file + SAVED_SUFFIX)
+    return outcome
+
+
+def _save_lab(prompt: Prompt, file: str) -> Outcome:
+    if not isinstance(prompt.cloud, Network):
+        raise Mistake("a network of real daemons can be saved only as a topology; name a FILE.toml")
+    data, lost = saved(prompt.cloud, _topology_content(prompt))
+    prompt.write_file(file, data)
+    warning = f"warning: {file} does not keep {'; '.join(lost)}\n" if lost else ""
+    return Outcome(f"`pyovn lab {shlex.quote(file)}` resumes this lab\n", warning)
+
+
+def _save_topology(prompt: Prompt, file: str) -> Outcome:
+    from pyovn.lab.saved.topology import lost_changes
+
+    content = _topology_content(prompt)
+    if content is None:
+        raise Mistake(f"a copy of a cloud has no topology file; `save NAME{SAVED_SUFFIX}` keeps it")
+    text = written(content, as_yaml=file.lower().endswith(SUFFIXES[1:]))
+    warning = ""
+    if lost := lost_changes(prompt.cloud, text):
+        advice = f"; `save NAME{SAVED_SUFFIX}` keeps the databases" if isinstance(prompt.cloud, Network) else ""
+        warning = f"warning: {lost}{advice}\n"
     if not file:
-        return Outcome(text)
+        return Outcome(text, warning)
     prompt.write_file(file, text.encode())
-    return Outcome(f"`pyovn lab {shlex.quote(file)}` builds this network again\n")
+    return Outcome(f"`pyovn lab {shlex.quote(file)}` builds this network again\n", warning)
+
+
+def _topology_content(prompt: Prompt) -> dict[str, Any] | None:
+    """The lab's topology file, with the present cables and the commands that were typed."""
+    if prompt.topology is None:
+        return None
+    cloud = prompt.cloud
+    cables = {}
+    for name in (*cloud.shells(), *cloud.vms):
+        if cloud.find(name).host not in cloud.stopped and (state := describe(cloud.cable(name))) != "up":
+            cables[name] = state.removeprefix("up ")
+    content = {**prompt.topology.content, "commands": [*prompt.topology.commands, *prompt.typed], "cable": cables}
+    return {key: value for key, value in content.items() if value}
 
 
 def usage(prompt: Prompt, words: list[str]) -> Outcome:
@@ -293,9 +395,10 @@ class PromptCommand:
 
 COMMANDS = {
     "show": PromptCommand("", "hosts, switches, routers and VMs", show),
+    "vm": PromptCommand(vm_command.USAGE, "start a VM: `vm a port=p1` on an existing port, or `vm b switch=web host=node2`", add_vm),
     "graph": PromptCommand("[network|hosts]", "draw the network", on_central_node("graph")),
     "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
-    "pingall": PromptCommand("", "ping between all VMs", ping_all),
+    "pingall": PromptCommand("[VM...]", "ping between all VMs, or between these", ping_all),
     "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", why),
     "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),
     "links": PromptCommand("[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links),
@@ -303,6 +406,6 @@ COMMANDS = {
     "start": PromptCommand("HOST [DAEMON]", "start it again", start),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),
     "copy": PromptCommand("HOST:FILE [FILE]", "copy a file out of the lab, such as a capture for Wireshark", copy),
-    "save": PromptCommand("[FILE]", "write this network and your commands to a topology file", save),
+    "save": PromptCommand("[FILE.lab|FILE.toml]", "save the whole lab, or write its topology and your commands", save),
     "help": PromptCommand("", "this list", usage),
 }

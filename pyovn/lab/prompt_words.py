@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from pyovn.lab.cloud import OUTSIDE, Cloud
+from pyovn.lab.cloud import Cloud
 from pyovn.lab.link import UNITS
 from pyovn.lab.net_tools.programs import TOOLS
 from pyovn.lab.ovn_tools.programs import MAINS
+from pyovn.lab.vm_command import KEYS as VM_KEYS
 
 _CLIENT = re.compile(r"(?<![\w./-])(?:ping6?|arping|traceroute6?|tracepath|curl|wget|nc|ncat|iperf3?) [^;|&<>]*")
-_NAME = re.compile(r"(?:(?<= )(?<!-[Iio] )|(?<=://))[\w-]+(?![\w.-])")
+_NAME = re.compile(r"(?:(?<= )(?<!-[Iio] )|(?<=://))\w[\w./-]*")
 _CHANGING = re.compile(
     r"\b(?:ov[ns]-[a-z-]*ctl|vtep-ctl|ip|tc|route)\b[^|]*"
     r"(?<![\w=])(?:add|set|del|delete|create|destroy|remove|clear|replace|change|mod|flush)\b"
@@ -25,23 +26,34 @@ def is_ovn_program(word: str) -> bool:
     return word in MAINS
 
 
+def may_change_northbound(command: str) -> bool:
+    return "nbctl" in command or "ovsdb-client" in command
+
+
 def changes(command: str) -> bool:
-    """Whether a command line changes the configuration, so that `save` must write it to the topology file."""
+    """Whether a command line changes the configuration of a host or VM, by its words. `save` writes such lines to a topology file."""
     return _CHANGING.search(command) is not None
 
 
 def with_addresses(cloud: Cloud, command: str) -> str:
     """Replace VM and host names by their addresses in the arguments of ping, curl and other network clients."""
-    known = {name: [address] for name, address in cloud.addresses.items()}
-    known |= {name: list(map(str, vm.addresses)) for name, vm in cloud.vms.items()}
-    if OUTSIDE in cloud.switches:
-        known[OUTSIDE] = list(map(str, cloud.switches[OUTSIDE].numbered(1)))
 
-    def address(name: re.Match[str]) -> str:
-        program, *words = name.string.split()
-        mark = ":" if "-6" in words or program.endswith("6") else "." if "-4" in words else ""
-        found = next((each for each in known.get(name[0], ()) if mark in each), name[0])
-        return f"[{found}]" if ":" in found and program in ("curl", "wget") else found
+    def address(word: re.Match[str]) -> str:
+        program, *words = word.string.split()
+        # A name may contain a slash, but so does a URL.
+        name = word[0] if cloud.has(word[0]) else word[0].partition("/")[0]
+        if not cloud.has(name):
+            return word[0]
+        addresses = cloud.find(name).addresses
+        if "-6" in words or program.endswith("6"):
+            addresses = tuple(each for each in addresses if each.version == 6)
+        elif "-4" in words:
+            addresses = tuple(each for each in addresses if each.version == 4)
+        if not addresses:
+            return word[0]
+        is_bracketed = addresses[0].version == 6 and program in ("curl", "wget")
+        found = f"[{addresses[0]}]" if is_bracketed else str(addresses[0])
+        return found + word[0].removeprefix(name)
 
     return _CLIENT.sub(lambda client: _NAME.sub(address, client[0]), command)
 
@@ -49,14 +61,16 @@ def with_addresses(cloud: Cloud, command: str) -> str:
 def completions(cloud: Cloud, commands: Iterable[str], line: str) -> list[str]:
     """The Tab completions for the last word of a line."""
     *before, begun = re.split(r"\s+", line.lstrip())
-    names = [*cloud.vms, *cloud.shells()]
+    names = cloud.names()
     match before:
         case []:
             words = [*commands, *names, *(MAINS if begun else ())]
         case [name] if name in names:
-            words = [*(tool for tool in TOOLS if not tool.endswith("6")), "ip", *(MAINS if name in cloud.addresses else ())]
+            words = [*(tool for tool in TOOLS if not tool.endswith("6")), "ip", *(MAINS if cloud.is_host(name) else ())]
         case ["stop" | "start", *host]:
-            words = list(DAEMONS if host else cloud.hosts())
+            words = list(DAEMONS) if host else [name for name in names if cloud.is_host(name)]
+        case ["vm", _, *_]:
+            words = [f"{key}=" for key in VM_KEYS]
         case ["links", _, *_]:
             words = ["up", "down", *(f"{setting}=" for setting in UNITS)]
         case [*_, program] if program.endswith(("bctl", "vsctl")) and program in MAINS:

@@ -12,9 +12,10 @@ from typing import Any, TypeVar
 from msgspec import Struct, ValidationError, convert
 
 from pyovn.lab.addressing import parse_address, parse_subnet
-from pyovn.lab.cloud import NAME, OUTSIDE, Cloud
+from pyovn.lab.cloud import Cloud
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed, Mistake
+from pyovn.lab.names import OUTSIDE, SHORT_NAME
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import decode
 from pyovn.lab.topology_formats import KeyLines, TopologyFileError, parse
@@ -141,7 +142,7 @@ def _hosts(lines: KeyLines, value: Any) -> list[str]:
         if not 1 <= len(names) <= MAX_HOSTS:
             raise Mistake(f"a network has 1 to {MAX_HOSTS} hosts")
         for name in names:
-            if not NAME.fullmatch(name) or name == OUTSIDE or names.count(name) > 1:
+            if not SHORT_NAME.fullmatch(name) or name == OUTSIDE or names.count(name) > 1:
                 raise Mistake(f'"{name}" cannot be a name here; each host needs its own, of up to 13 letters, digits, "-" and "_"')
     return names
 
@@ -196,7 +197,10 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
     for line in topology.commands:
         name, _, command = line.partition(" ")
         with _at(lines, "commands"):
-            if name not in (*cloud.vms, *cloud.shells()):
+            if name == "vm" and not cloud.has(name):
+                cloud.run_vm_command(command.split())
+                continue
+            if not cloud.has(name):
                 raise Mistake(f'"{line}" does not begin with a host or VM; the hosts are {", ".join(cloud.hosts())}')
             cloud.sync()
             cloud.must(name, command)
@@ -213,9 +217,8 @@ def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
         with _at(lines, "vm", name, "switch"):
             switch = cloud.find_switch(switches[name])
         with _at(lines, "vm", name, "address"):
-            addresses = [parse_address(part.address)] if part.address else []
-            switch.with_length(addresses)
-            switch.give(name, *addresses)
+            if part.address:
+                cloud.reserve(switch, name, parse_address(part.address))
         with _at(lines, "vm", name, "image"):
             if not IMAGE.fullmatch(part.image):
                 raise Mistake(f'"{part.image}" is not the name of an image, such as docker.io/library/alpine')
@@ -224,6 +227,7 @@ def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
         part = topology.vms.get(name, VmPart())
         with _at(lines, "vm", name) if name in topology.vms else _at(lines, "switch", on, "vms"):
             cloud.vm(name, on, host=part.host, address=part.address, mac=part.mac, image=part.image)
+    cloud.reserved.clear()
 
 
 def _switch_of_each_vm(topology: Topology) -> dict[str, str]:

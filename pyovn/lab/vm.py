@@ -9,13 +9,14 @@ from dataclasses import dataclass, field
 from shlex import quote
 from typing import Protocol
 
-from pyovn.lab.addressing import LabSwitch, mac_for, parse_address
+from pyovn.lab.addressing import parse_address
 from pyovn.lab.frames import CapturedFrames, composed
 from pyovn.lab.guest.guest import Guest, NoRoute
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.guest.tcp import State
 from pyovn.lab.mistake import Mistake
 from pyovn.lab.shell import Outcome
+from pyovn.lab.switches import LabSwitch
 from pyovn.packet.ethernet import BROADCAST, mac_from_text
 
 _COUNTED = re.compile(r"(\d+) packets transmitted, (\d+) (?:packets )?received")
@@ -37,6 +38,8 @@ class VmSurroundings(Protocol):
     def why_not(self, source: str, destination: str, traffic: str, /) -> str: ...
 
     def device(self, name: str, /) -> Guest: ...
+
+    def prepare(self, sender: str, text: str, /) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +71,9 @@ class Exchanged:
 
 @dataclass(slots=True, eq=False)
 class Vm:
-    """A VM in a network namespace of its host, with one device named after the VM. Before sending, it waits until every host has applied
-    the latest change."""
+    """A VM in a network namespace of its host, or a physical machine. Before sending, it waits until every host has applied the latest
+    change.
+    """
 
     cloud: VmSurroundings = field(repr=False)
     name: str
@@ -77,6 +81,18 @@ class Vm:
     switch: LabSwitch = field(repr=False)
     mac: str
     addresses: tuple[Address, ...] = ()
+    port: str = ""
+    """The name of its logical switch port; empty for a physical machine."""
+    device: str = ""
+    """The name of its network device."""
+    uses_dhcp: bool = field(default=False, repr=False)
+    is_routed_by_lab: bool = field(default=True, repr=False)
+    """Whether the lab gives it a default route when its switch gets a router."""
+
+    @property
+    def namespace(self) -> str:
+        """The name of a VM's network namespace, which is that of its device. It is empty for a physical machine."""
+        return "" if self.host == self.name else self.device or self.name
 
     @property
     def address(self) -> str:
@@ -116,6 +132,7 @@ class Vm:
     def request(self, to: Vm | str, port: int, data: bytes = b"\n", *, udp: bool = False, wait_s: float = 2.0) -> Exchanged:
         """Send data over TCP or UDP, and wait for the reply."""
         address = str(parse_address(_address_of(to)))
+        self.cloud.prepare(self.name, address)
         try:
             with self._acting() as guest:
                 if udp:
@@ -132,6 +149,7 @@ class Vm:
         this VM's, the destination IP address is that of `to`, and the destination MAC address is the next hop's.
         """
         if isinstance(packet, str):
+            self.cloud.prepare(self.name, packet)
             family = "ip6" if "ip6" in packet or "icmp6" in packet or ":" in self.address else "ip4"
             packet = composed(packet if re.search(r"arp|eth\.type|ip4", packet) else f"{family} && {packet}", self._defaults(to), payload)
         with self._acting() as guest:
@@ -143,8 +161,7 @@ class Vm:
         return CapturedFrames(self.guest, match)
 
     def _defaults(self, to: Vm | None) -> dict[str, int]:
-        gateways = self.switch.gateways
-        next_hop = to.mac if to and to.switch is self.switch else mac_for(gateways) if gateways else ""
+        next_hop = to.mac if to and to.switch == self.switch else self.switch.gateway_mac
         return {
             "eth.src": mac_from_text(self.mac), "eth.dst": mac_from_text(next_hop) if next_hop else BROADCAST, "ip.ttl": TTL,
             "udp.src": SOURCE_PORT, "tcp.src": SOURCE_PORT, **{f"ip{own.version}.src": int(own) for own in self.addresses},

@@ -56,7 +56,7 @@ class Vswitchd(LabDaemon[Switch]):
         self._agents: dict[LocalChannel, tuple[str, object, Session]] = {}
         """The sessions of ovn-controller, each with its bridge and process."""
         self._opened: dict[str, Guest] = {}
-        self._made: dict[str, Guest] = {}
+        self.internal_devices: dict[str, Guest] = {}
         """The devices of internal ports, by interface name. A device stays here after it is renamed or moved to another namespace."""
 
     def _set_up(self, process: LabProcess) -> Switch:
@@ -153,13 +153,13 @@ class Vswitchd(LabDaemon[Switch]):
         stack, and starts down.
         """
         name = wanted.interface
-        device = self._made.get(name) or self.devices.find(name)
+        device = self.internal_devices.get(name) or self.devices.find(name)
         if device is None and wanted.kind == SYSTEM:
             self.receive(name, DeviceFailed("No such device"))
             return
         receive = partial(self.receive, name)
         if device is None:
-            device = self._made[name] = self.devices.add(name, wanted.mac, receive)
+            device = self.internal_devices[name] = self.devices.add(name, wanted.mac, receive)
             device.is_virtual = True
         elif not device.is_virtual:
             device.master = receive
@@ -192,6 +192,6 @@ class Vswitchd(LabDaemon[Switch]):
     def _give_back(self, interface: str) -> None:
         device = self._opened.pop(interface, None)
         if device is not None and device.is_virtual:
-            self.devices.remove(self._made.pop(interface))
+            self.devices.remove(self.internal_devices.pop(interface))
         elif device is not None:
             device.master = None

@@ -211,6 +211,8 @@ class LabDaemon(Generic[M]):
         """`words` are the daemon's arguments; `known` declares the options that it accepts."""
         self.host, self.name, self.words = host, name, list(words)
         self._setup, self._known = setup, known
+        self.make_replica: Callable[..., Replica] = Replica
+        """Creates the database replicas of the next process."""
 
     @property
     def running(self) -> bool:
@@ -220,6 +222,7 @@ class LabDaemon(Generic[M]):
         """Start the daemon, unless it is running."""
         if not self.running:
             self.process = LabProcess(self.host, self.name, parse_options(self.words, self._known))
+            self.process.make_replica = self.make_replica
             self.machine: M = self._setup(self.process)
 
     def stop(self, *, abruptly: bool = False) -> None:

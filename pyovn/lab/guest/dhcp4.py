@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
-from ipaddress import IPv4Address, IPv4Interface
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import dhcp4
@@ -13,7 +13,9 @@ from pyovn.packet.dhcp4 import Dhcp4
 
 INTERVAL_S = 3.0
 """Seconds until a message is sent again."""
-MTU, NAME_SERVERS = 26, 6
+MTU = 26
+NAME_SERVERS = 6
+CLASSLESS_ROUTES = 121
 
 WANTED = bytes((1, 28, 2, 3, 15, 6, 119, 12, 44, 47, 26, 121, 42))
 """The options that dhclient requests."""
@@ -39,6 +41,29 @@ class Lease:
     mtu: int = 0
     options: Mapping[int, bytes] = field(default_factory=dict)
     """All options of the server's DHCPACK, keyed by code."""
+
+    @property
+    def routes(self) -> list[tuple[IPv4Network, IPv4Address | None]]:
+        """The routes to install, each with its next hop or None for the link. Classless routes replace the router (RFC 3442)."""
+        if classless := _classless_routes(self.options.get(CLASSLESS_ROUTES, b"")):
+            return classless
+        return [(IPv4Network("0.0.0.0/0"), self.router)] if self.router else []
+
+
+def _classless_routes(data: bytes) -> list[tuple[IPv4Network, IPv4Address | None]]:
+    """Decode option 121. A route has its prefix length, the significant bytes of its prefix, and its next hop."""
+    routes: list[tuple[IPv4Network, IPv4Address | None]] = []
+    while data:
+        length = data[0]
+        prefix_end = 1 + (length + 7) // 8
+        end = prefix_end + 4
+        if length > 32 or len(data) < end:
+            return []
+        network = IPv4Network((data[1:prefix_end].ljust(4, b"\0"), length), strict=False)
+        next_hop = IPv4Address(data[prefix_end:end])
+        routes.append((network, None if next_hop.is_unspecified else next_hop))
+        data = data[end:]
+    return routes
 
 
 @dataclass(slots=True)

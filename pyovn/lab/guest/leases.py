@@ -11,7 +11,7 @@ from pyovn.lab.guest import dhcp6
 from pyovn.lab.guest.dhcp4 import Dhcp4Client, Lease
 from pyovn.lab.guest.dhcp6 import Dhcp6Client
 from pyovn.lab.guest.packets import Address, Packet
-from pyovn.lab.guest.routing import EVERYWHERE, Lifetime, Route, Routing
+from pyovn.lab.guest.routing import Lifetime, Route, Routing
 from pyovn.lab.guest.udp import Datagram
 from pyovn.packet import dhcp4, udp
 from pyovn.packet.udp import Udp
@@ -70,16 +70,20 @@ class Leases:
         return self._lease.mtu if self._lease else 0
 
     def _follow(self, lease: Lease | None) -> None:
-        """Apply a new or lost DHCPv4 lease: add or remove the device's address and default route."""
+        """Apply a new or lost DHCPv4 lease: add or remove the device's address and routes."""
         before, self._lease = self._lease, lease
         if before is not None and (lease is None or lease.interface != before.interface) and before.interface in self.routing.addresses:
             self.routing.withdraw(before.interface)
-        if lease is None or lease is before:
+        if lease is before:
+            return
+        if before is not None:
+            self.routing.added = [route for route in self.routing.added if route.origin != "dhcp"]
+        if lease is None:
             return
         until = lease.until if lease.seconds else NEVER
         self.routing.assign(lease.interface, Lifetime(until, until))
-        if lease.router is not None:
-            self.routing.add(Route(EVERYWHERE[4], lease.router, "dhcp"))
+        for network, next_hop in lease.routes:
+            self.routing.add(Route(network, next_hop, "dhcp"))
 
     def _to_servers(self, messages: list[bytes]) -> Iterator[Packet]:
         own = next((each.ip for each in self.routing.addresses if isinstance(each, IPv6Interface) and each.ip.is_link_local), None)

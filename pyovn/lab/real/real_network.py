@@ -23,6 +23,12 @@ from pyovn.lab.shell import Outcome
 from pyovn.lab.site import SYNC_S
 from pyovn.lab.underlay import JUMBO, UPLINK
 from pyovn.lab.world import World
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.foreign import RECORD, fill_unchecked, rows_in_database
+from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.ovsdb.storage.cluster_file import database_in
+from pyovn.runtime.io.storage import disk_world
+from pyovn.schemas import classes_for, nb
 
 SERVICES = {
     "ovn-northd": ("ovn-ctl start_northd", "ovn-appctl -t ovn-northd exit"),
@@ -94,6 +100,8 @@ class RealNetwork(Cloud):
         comes first.
         """
         self._numbers = count(1)
+        self._northbound: Database | None = None
+        """A copy of the northbound database, until the next command."""
         self._room = KernelHost("the wires")
         self._wiring(f"ip link add {UNDERLAY} up type bridge")
 
@@ -159,6 +167,15 @@ class RealNetwork(Cloud):
             self.must(host, f"ip addr add {address} dev br-phy && ip link set br-phy up")
         super().join(host, chassis)
 
+    def northbound(self) -> Database:
+        if self._northbound is None:
+            backup = self.must(self.hosts()[0], f"ovsdb-client backup unix:/run/ovn/ovnnb_db.sock {nb.SCHEMA}")
+            found = database_in(disk_world(classes_for), backup.encode(), nb.SCHEMA)
+            # Other programs on PATH may have the schema of another release.
+            self._northbound = Database(schema_of(nb), {**tables_of(nb), **RECORD}, found.new_uuid)
+            fill_unchecked(self._northbound, rows_in_database(tables_of(nb), found))
+        return self._northbound
+
     def hosts(self) -> Sequence[str]:
         return sorted(self.addresses, key=lambda name: name not in self._central)
 
@@ -198,11 +215,13 @@ class RealNetwork(Cloud):
         return Outcome(status=run_watched(self._command(host, line, terminal=sys.stdin.isatty()), self._environment))
 
     def play(self, host: str, line: str) -> Outcome:
+        self._northbound = None
         return self._shells[host].shell.run(line)
 
     def _command(self, name: str, line: str, *, terminal: bool = False) -> list[str]:
-        if name in self._containers:
-            return self._containers[name].inside("sh", "-c", line, terminal=terminal)
+        self._northbound = None
+        if name in self.vms and (container := self._containers.get(self.vms[name].namespace)):
+            return container.inside("sh", "-c", line, terminal=terminal)
         host, line = self.where(name, line)
         return self._hosts[host].inside("sh", "-c", line)
 
@@ -255,7 +274,7 @@ class RealNetwork(Cloud):
     def cable(self, name: str, *settings: str) -> Link:
         cable = change(replace(self._cables.get(name) or Link(World(), name)), settings)
         if settings and name in self.vms:
-            _check_shaped(self.sh(*self.where(name, _shaping(name, cable, ETHERNET_MTU))))
+            _check_shaped(self.sh(*self.where(name, _shaping(self.vms[name].device, cable, ETHERNET_MTU))))
         elif settings:
             _check_shaped(self._beside_wires(_shaping(self._wires[name][0], cable, JUMBO)))
         self._cables[name] = cable

@@ -12,6 +12,7 @@ from pyovn.cli.options import Options
 from pyovn.core.printable import printable
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.dry_run import DryRun
+from pyovn.lab.lab_file import resume
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.network import Network
 from pyovn.lab.page.encoding import PageError, decode
@@ -19,6 +20,7 @@ from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.limits import Exhausted, limited
 from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import SMALL, Topology, build, read
+from pyovn.lab.topology_formats import written
 from pyovn.programs.subcommands.lab_pages import LIMITS, load
 from pyovn.programs.subcommands.lab_terminal import agrees, progress, refuse, say
 
@@ -44,6 +46,27 @@ def open_prompt(file: str, options: Options) -> int:
         return refuse(f"{file}: {error}".removeprefix(": ").strip())
 
 
+def open_saved(file: str, options: Options) -> int:
+    """Open the prompt on a saved lab. Returns the exit status."""
+    from pyovn.lab.saved.file import decode as decode_saved
+
+    try:
+        lab = decode_saved(Path(file).read_bytes())
+        topology = None if lab.topology is None else read(written(lab.topology, as_yaml=False))
+        network = resume(lab, progress)
+    except (OSError, Mistake) as error:
+        return refuse(f"{file}: {error.strerror if isinstance(error, OSError) else error}")
+    return _converse(network, topology, options)
+
+
+def open_copy(options: Options) -> int:
+    """Open the prompt on a copy of the cloud whose databases `--nb` and `--sb` name. Returns the exit status."""
+    from pyovn.programs.subcommands.lab_copy import start_copy
+
+    copy = start_copy(options)
+    return 2 if copy is None else _converse(copy, None, options)
+
+
 def _use_real(topology: Topology, options: Options) -> int:
     from pyovn.lab.real.namespaces import check_machine, container_engine
     from pyovn.lab.real.real_network import RealNetwork
@@ -61,8 +84,12 @@ def _use_real(topology: Topology, options: Options) -> int:
 
 
 def _use(cloud: Cloud, topology: Topology, options: Options) -> int:
-    """Build the network, then run the lines from -c or the standard input, or prompt for them on a terminal."""
     build(topology, cloud, progress)
+    return _converse(cloud, topology, options)
+
+
+def _converse(cloud: Cloud, topology: Topology | None, options: Options) -> int:
+    """Run the lines from -c or the standard input, or prompt for them on a terminal."""
     progress()
     with closing(_MappedPrompt(cloud, topology, _write_file, is_watched="json" not in options)) as prompt:
         return _read(prompt, options)

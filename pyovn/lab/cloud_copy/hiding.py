@@ -1,0 +1,56 @@
+"""Keeps the ports of tenants that have not started from a host's ovn-controller.
+
+The controller then neither computes their flows nor releases their bindings, so the southbound database keeps the cloud's placement.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from types import ModuleType
+from typing import Any
+
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.row import Row
+from pyovn.schemas import sb
+
+
+class HidingReplica(Replica):
+    """A replica that reports a Port_Binding only once its datapath has left `dormant`, a set that only shrinks.
+
+    An HA_Chassis_Group appears with its first port. A gateway would otherwise wait for the group's ports before it starts BFD.
+    """
+
+    def __init__(self, dormant: Set[str], schema: ModuleType, remotes: Sequence[str], **how: Any) -> None:
+        super().__init__(schema, remotes, **how)
+        self._dormant = dormant
+        self._dormant_count = len(dormant)
+        self._hidden: dict[str, Row] = {}
+        self._groups_in_use: set[str] = set()
+
+    def take_changes(self) -> list[Change]:
+        received = super().take_changes()
+        if not received and len(self._dormant) == self._dormant_count:
+            return []
+        self._dormant_count = len(self._dormant)
+
+        changes = [change for change in received if not self._hide(change)]
+        for uuid, row in list(self._hidden.items()):
+            if isinstance(row, sb.PortBinding) and row.datapath not in self._dormant:
+                changes.append(Change(sb.PortBinding, uuid, None, self._hidden.pop(uuid)))
+        self._groups_in_use.update(change.new.ha_chassis_group or "" for change in changes if isinstance(change.new, sb.PortBinding))
+        for uuid in sorted(self._hidden.keys() & self._groups_in_use):
+            changes.append(Change(sb.HAChassisGroup, uuid, None, self._hidden.pop(uuid)))
+        return changes
+
+    def _hide(self, change: Change) -> bool:
+        """Hold back a change if it concerns a port or group that the controller has not seen."""
+        if change.table not in (sb.PortBinding, sb.HAChassisGroup):
+            return False
+        if change.old is not None and change.uuid not in self._hidden:
+            return False
+        if change.new is None:
+            del self._hidden[change.uuid]
+        else:
+            self._hidden[change.uuid] = change.new
+        return True

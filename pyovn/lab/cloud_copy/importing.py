@@ -1,0 +1,121 @@
+"""Turns a cloud's databases into a copy that runs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from types import ModuleType
+from zlib import crc32
+
+from pyovn.cli.copies import scratch
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.network.outside_model import Outside
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.outside.defaults import whole_outside
+from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy
+from pyovn.lab.mistake import Mistake
+from pyovn.lab.saved.file import FORMAT, VERSION, SavedCopy, SavedLab, SavedMachine
+from pyovn.lab.saved.loading import seed_for, start_saved
+from pyovn.lab.switches import rows_of
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.foreign import RECORD
+from pyovn.ovsdb.operation import Insert, Named, Operation, Update, by_uuid
+from pyovn.ovsdb.storage.record import snapshot
+from pyovn.schemas import nb, sb
+
+Progress = Callable[[str], None]
+
+CENTRAL = "central"
+INVENTED_HOSTS = ("node1", "node2")
+"""The hosts for the ports whose host no row names, if there is no southbound database."""
+
+
+def copy_cloud(northbound: Iterable[Change], southbound: Sequence[Change] | None, stated: Outside, progress: Progress) -> CloudCopy:
+    """Start the central node of a copy. The rows are insertions; without southbound rows, the hosts are derived from the northbound ones.
+
+    The copy's ovn-northd compiles the logical flows again. Raises `Mistake`.
+    """
+    databases = {nb.SCHEMA: _file_of(nb, northbound)}
+    if southbound is not None:
+        databases[sb.SCHEMA] = _file_of(sb, (row for row in southbound if row.table is not sb.LogicalFlow))
+    hostnames = {row.new.hostname for row in southbound or () if isinstance(row.new, sb.Chassis)}
+    name = f"{CENTRAL}-node" if CENTRAL in hostnames else CENTRAL
+    lab = SavedLab(FORMAT, VERSION, [SavedMachine(name, str(CENTRAL_ADDRESS), is_central=True, databases=databases)])
+
+    progress("logical flows")
+    try:
+        copy = start_saved(lab, CloudCopy(stated, seed=seed_for(lab)))
+    except Mistake as error:
+        raise Mistake(f"the databases do not fit this release: {str(error).partition(': ')[2]}") from None
+    if southbound is None:
+        _invent_hosts(copy)
+    stores = Local(copy.northbound()), Local(copy.southbound())
+    for store in stores:
+        store.close()
+    copy.adopt(whole_outside(ReadNetwork(*map(fetch_in, stores), outside=stated)))
+    copy.dormant_datapaths.update(rows_of(copy.southbound(), sb.DatapathBinding))
+    copy.progress = progress
+    copy.begin()
+    return copy
+
+
+def resume_copy(lab: SavedLab, progress: Progress) -> CloudCopy:
+    """Start a copy that was saved."""
+    assert lab.copy is not None
+    copy = CloudCopy(lab.copy.outside, seed=seed_for(lab))
+    copy.dormant_datapaths.update(lab.copy.dormant_datapaths)
+    start_saved(lab, copy, progress)
+    copy.progress = progress
+    copy.begin()
+    return copy
+
+
+def describe_copy(copy: CloudCopy) -> SavedCopy:
+    return SavedCopy(copy.outside, sorted(copy.dormant_datapaths))
+
+
+def _file_of(module: ModuleType, rows: Iterable[Change]) -> str:
+    own_rows = (row for row in rows if row.table not in RECORD.values())
+    return snapshot(scratch(module, own_rows).database, 0, "copy of a cloud").decode()
+
+
+def _invent_hosts(copy: CloudCopy) -> None:
+    """Register the chassis that the northbound rows name, and bind every port. Each host reaches all physical networks."""
+    northbound = copy.northbound()
+    southbound = copy.southbound()
+    ports = list(rows_of(southbound, sb.PortBinding).values())
+    placement = {}
+    for port in ports:
+        requested = port.options.get("requested-chassis", "").partition(",")[0]
+        if port.type == "l3gateway":
+            placement[port.uuid] = port.options.get("l3gateway-chassis", "")
+        elif port.type == "" and not port.parent_port:
+            placement[port.uuid] = requested or INVENTED_HOSTS[crc32(port.logical_port.encode()) % len(INVENTED_HOSTS)]
+    by_name = {port.logical_port: port for port in ports}
+    for port in ports:
+        if port.type == "" and port.parent_port in by_name:
+            placement[port.uuid] = placement.get(by_name[port.parent_port].uuid, "")
+
+    names = set(placement.values())
+    names |= {row.chassis_name for row in rows_of(northbound, nb.GatewayChassis).values()}
+    names |= {row.chassis_name for row in rows_of(northbound, nb.HAChassis).values()}
+    networks = sorted({port.options.get("network_name", "") for port in ports if port.type == "localnet"} - {""})
+    mappings = ",".join(f"{network}:br-ex{number or ''}" for number, network in enumerate(networks))
+
+    operations: list[Operation] = []
+    references = {}
+    for number, name in enumerate(sorted(names - {""}), 1):
+        references[name] = Named(f"chassis{number}")
+        encap = Named(f"encap{number}")
+        columns = {"name": name, "hostname": name, "encaps": (encap,), "other_config": {"ovn-bridge-mappings": mappings}}
+        operations += [
+            Insert(sb.Encap, {"type": "geneve", "ip": str(CENTRAL_ADDRESS + 256 + number), "chassis_name": name}, uuid_name=encap),
+            Insert(sb.Chassis, columns, uuid_name=references[name]),
+            Insert(sb.ChassisPrivate, {"name": name, "chassis": references[name]}),
+        ]
+    for uuid, name in placement.items():
+        if name:
+            operations.append(Update(sb.PortBinding, by_uuid(uuid), {"chassis": references[name], "up": True}))
+    southbound.transact(operations)
+    copy.nodes[copy.hosts()[0]].servers[0].ring()
+    copy.settle()

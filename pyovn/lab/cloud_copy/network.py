@@ -1,0 +1,420 @@
+"""The network of a cloud's copy, in which hosts, tenants and VMs start when a command first needs them."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from ipaddress import IPv4Address, ip_address
+
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints.lookup import resolve
+from pyovn.diagnostics.endpoints.names import readable_names
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.outside_model import Outside
+from pyovn.diagnostics.network.view import ReadNetwork, bridge_mappings, segment_of
+from pyovn.lab.addressing import Subnet
+from pyovn.lab.cloud import binding, listed
+from pyovn.lab.cloud_copy.hiding import HidingReplica
+from pyovn.lab.cloud_copy.layout import MACHINE_TYPES, Layout
+from pyovn.lab.cloud_copy.physical import INTERNET_NAME, PhysicalNetworks
+from pyovn.lab.guest.packets import Address
+from pyovn.lab.mistake import Failed, Mistake
+from pyovn.lab.names import device_name, is_name
+from pyovn.lab.network import Network
+from pyovn.lab.node import Node
+from pyovn.lab.switches import LabSwitch, addresses_of, parse_entry, rows_of
+from pyovn.lab.underlay import UPLINK
+from pyovn.lab.vm import Vm
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Committed
+from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import ChassisConfig
+
+CENTRAL_ADDRESS = IPv4Address("198.18.0.1")
+"""The central node's address on the underlay. Hosts without an IPv4 tunnel address get the following ones."""
+SOUTHBOUND_PORT = 16642
+"""The port to which the hosts connect. The cloud's own Connection rows may demand certificates or roles."""
+ECHOED_SETTINGS = (ChassisConfig.ovn_bridge_mappings, ChassisConfig.ovn_chassis_mac_mappings, ChassisConfig.ovn_cms_options)
+
+_MAYBE_ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F]*")
+
+
+class CloudCopy(Network):
+    """A `Network` whose southbound database has more hosts and bound ports than have started. Call `begin` once the central node runs."""
+
+    def __init__(self, outside: Outside, *, seed: int = 0) -> None:
+        super().__init__(seed=seed)
+        self.outside = outside
+        self._notes: list[str] = []
+        self.progress: Callable[[str], None] = lambda text: None
+        self.dormant_hosts: dict[str, str] = {}
+        """The UUID of the Chassis row of each host that has not started."""
+        self.dormant_datapaths: set[str] = set()
+        self._physical_networks = PhysicalNetworks(self, outside)
+        self._port_names: dict[str, str] = {}
+        """The name of the VM of each of the cloud's ports."""
+        self._ports_by_name: dict[str, str] = {}
+        self._read: ReadNetwork | None = None
+        self._is_starting = False
+
+    def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
+        node = super().node(name, address, central=central, shared=shared, uplink=uplink)
+        if node.central is not None:
+            node.central.databases.words.append(f"--remote=ptcp:{SOUTHBOUND_PORT}")
+            node.central.databases.watchers.append(self._on_commit)
+        node.ovn_controller.make_replica = partial(HidingReplica, self.dormant_datapaths)
+        node.ovn_controller.stop()
+        node.ovn_controller.start()
+        return node
+
+    def adopt(self, outside: Outside) -> None:
+        """Replace the model of the outside, before `begin`."""
+        self.outside = outside
+        self._physical_networks = PhysicalNetworks(self, outside)
+
+    def settle(self) -> None:
+        # While a saved copy is loading, its dormant hosts must be known before anybody waits for them.
+        if self._read is None:
+            self._find_dormant_hosts()
+        super().settle()
+
+    def begin(self) -> None:
+        """Learn the cloud's hosts and names from the databases, and build its physical networks unless they were saved."""
+        self._find_dormant_hosts()
+        stores = Local(self.northbound()), Local(self.southbound())
+        for store in stores:
+            store.close()
+        self._read = ReadNetwork(*map(fetch_in, stores), outside=self.outside)
+        ports = [port.logical_port for port in self._layout().ports.values() if port.type in MACHINE_TYPES]
+        readable = readable_names(self._read, ports)
+        taken = {*self.nodes, *self.dormant_hosts, *ports}
+        for port in ports:
+            name = readable.get(port, "")
+            self._port_names[port] = name if is_name(name) and name not in taken else port
+        self._ports_by_name = {port: port for port in ports} | {name: port for port, name in self._port_names.items()}
+        if not self.machines:
+            self._physical_networks.build()
+
+    def _find_dormant_hosts(self) -> None:
+        started = {node.ovn_controller.settings.get("system-id") for node in self.nodes.values()}
+        self.dormant_hosts.clear()
+        for chassis in sorted(rows_of(self.southbound(), sb.Chassis).values(), key=lambda row: (row.hostname, row.name)):
+            is_foreign = ChassisConfig.is_remote(chassis.other_config) or ChassisConfig.is_vtep(chassis.other_config)
+            if not is_foreign and chassis.name not in started:
+                is_usable = is_name(chassis.hostname) and chassis.hostname not in (*self.nodes, *self.dormant_hosts)
+                self.dormant_hosts[chassis.hostname if is_usable else chassis.name] = chassis.uuid
+        self._acknowledge()
+
+    def _layout(self) -> Layout:
+        return Layout(self.northbound(), self.southbound())
+
+    # Standing in for the hosts that have not started
+
+    def _on_commit(self, committed: Committed) -> None:
+        if self.dormant_hosts and any(change.table is sb.SBGlobal for change in committed.changes):
+            self.world.after(0, self._acknowledge)
+
+    def _acknowledge(self) -> None:
+        """Report the present `nb_cfg` for the dormant hosts, so that `--wait=hv` ends."""
+        central = self.nodes[self.hosts()[0]].central
+        assert central is not None
+        if not central.databases.running:
+            return
+        dormant = set(self.dormant_hosts.values())
+        nb_cfg = max((row.nb_cfg for row in rows_of(central.sb, sb.SBGlobal).values()), default=0)
+        behind = [row for row in rows_of(central.sb, sb.ChassisPrivate).values() if row.chassis in dormant and row.nb_cfg != nb_cfg]
+        if behind:
+            central.sb.transact([Update(sb.ChassisPrivate, by_uuid(row.uuid), {"nb_cfg": nb_cfg}) for row in behind])
+            central.databases.ring()
+
+    # Names
+
+    def names(self) -> list[str]:
+        return list(dict.fromkeys([*super().names(), *self.dormant_hosts, *self._port_names.values()]))
+
+    def has(self, name: str) -> bool:
+        try:
+            return super().has(name) or name in self.dormant_hosts or bool(self._port_named(name))
+        except Mistake:
+            return True
+
+    def _port_named(self, name: str) -> str:
+        """The cloud's port that a name means; empty if there is none. Raises `Mistake` if the name is ambiguous."""
+        if name in self._ports_by_name or self._read is None or not is_name(name):
+            return self._ports_by_name.get(name, "")
+        try:
+            found = resolve(self._read, name)
+        except Unclear as error:
+            raise Mistake(str(error)) from None
+        return found.port.name if found and found.port and found.port.name in self._port_names else ""
+
+    def find(self, name: str) -> Vm:
+        if name in self.dormant_hosts:
+            self.check_host(name)
+        elif not super().has(name) and (port := self._port_named(name)):
+            return self._machine_of(port)
+        return super().find(name)
+
+    def check_host(self, name: str) -> None:
+        if name in self.dormant_hosts:
+            self._start(hosts=[name])
+        elif name not in self.addresses:
+            raise Mistake(f"there is no host {name}; the hosts are {listed([*self.hosts(), *self.dormant_hosts])}")
+
+    def is_host(self, name: str) -> bool:
+        return super().is_host(name) or name in self.dormant_hosts
+
+    def hosts_for_vms(self) -> Sequence[str]:
+        return [*self.hosts()[1:], *self.dormant_hosts] or self.hosts()
+
+    def host_of_chassis(self, chassis: str) -> str:
+        rows = rows_of(self.southbound(), sb.Chassis)
+        for name, uuid in self.dormant_hosts.items():
+            if uuid in rows and chassis in (rows[uuid].name, rows[uuid].hostname):
+                return name
+        return super().host_of_chassis(chassis)
+
+    def host_of_port(self, port: sb.PortBinding) -> str:
+        """The host to which a port is bound; empty if it is not bound."""
+        chassis = rows_of(self.southbound(), sb.Chassis).get(port.chassis or "")
+        return self.host_of_chassis(chassis.name) if chassis else ""
+
+    def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
+        started = {vm.port for vm in self.vms.values()}
+        ports = [port for port in self._layout().ports.values() if port.type == "" and port.chassis and port.logical_port not in started]
+        names = [port.logical_port for port in ports]
+        return [(self._port_names.get(name, name), self.host_of_port(port), self.switch_with(name)) for name, port in zip(names, ports)]
+
+    def take_notes(self) -> list[str]:
+        notes = self._notes
+        self._notes = []
+        return notes
+
+    def word_for_why(self, name: str) -> str:
+        """Start a named VM, because the gateways that have started report the other hosts as dead. `pyovn why` knows the cloud's names."""
+        with suppress(Mistake):
+            word = super().word_for_why(name)
+            if name == INTERNET_NAME or self._port_named(name):
+                return name
+            return word
+        return name
+
+    # Starting on demand
+
+    def prepare(self, sender: str, text: str) -> None:
+        if self._is_starting:
+            return
+        addresses = []
+        for word in _MAYBE_ADDRESS.findall(text):
+            with suppress(ValueError):
+                addresses.append(ip_address(word))
+        layout = self._layout()
+        vm = self.vms.get(sender)
+        tenant = layout.tenant_of(self._datapaths_of(layout, vm.port, vm.switch)) if vm else set()
+        self._start(datapaths=tenant)
+        for address in dict.fromkeys(addresses):
+            routers, ports = layout.receivers(address, tenant)
+            self._start(datapaths=routers)
+            for port in ports:
+                # A port that has no machine in the cloud has none here either.
+                with suppress(Mistake):
+                    self._machine_of(port.logical_port)
+            if address.is_global and not layout.is_known(address):
+                self._physical_networks.add_to_internet(address)
+
+    def _datapaths_of(self, layout: Layout, port: str, switch: LabSwitch) -> set[str]:
+        """The datapaths of a port's switch, and of the routers that are its gateways."""
+        if port not in layout.ports:
+            return set()
+        datapath = layout.ports[port].datapath
+        gateways = (self.gateway_in(switch, subnet) for subnet in switch.subnets)
+        return {datapath, *layout.routers_at(datapath, filter(None, gateways))}
+
+    def gateway_in(self, switch: LabSwitch, subnet: Subnet) -> Address | None:
+        physical = self._physical_networks.gateway_for(subnet[0]) if switch.physical_network else None
+        return physical or super().gateway_in(switch, subnet)
+
+    def _machine_of(self, name: str) -> Vm:
+        """The machine that has one of the cloud's ports. It starts if it has not yet."""
+        layout = self._layout()
+        port = layout.ports.get(name)
+        shown = self._port_names.get(name, name)
+        if port is None:
+            raise Mistake(f"the port of {shown} has been deleted")
+        for vm in self.vms.values():
+            if vm.port == name:
+                return vm
+        if port.type == "virtual":
+            if not port.virtual_parent:
+                raise Mistake(f"{shown} is a virtual port, and no VM has its address")
+            return self._machine_of(port.virtual_parent)
+        if port.type == "external":
+            return self._external_machine(layout, port, shown)
+        host = self.host_of_port(port)
+        if not self.is_host(host):
+            raise Mistake(f"{shown} is not bound to a host of this cloud; `vm NAME port={name}` starts a VM on its port")
+        if host in self.stopped:
+            raise Mistake(f"{shown} cannot start, because its host {host} is off")
+        if port.parent_port:
+            self._machine_of(port.parent_port)
+        return self._start_vm(layout, port, shown if is_name(shown) else device_name(name), host)
+
+    def _start_vm(self, layout: Layout, port: sb.PortBinding, name: str, host: str) -> Vm:
+        virtual = [each for each in layout.ports.values() if each.type == "virtual" and each.virtual_parent == port.logical_port]
+        further = [address for each in virtual for entry in each.mac for address in parse_entry(entry)[1]]
+        stated = next((guest for guest in self.outside.guest if guest.port == port.logical_port), None)
+        further += map(ip_address, stated.addresses if stated else ())
+        vm = self.vm(name, port=port.logical_port, host=host)
+        for address in further:
+            self.must(vm.host, f"ip -n {vm.namespace} addr add {address}/{address.max_prefixlen} dev {vm.device}")
+        for route in stated.routes if stated else ():
+            self.sh(vm.host, f"ip -n {vm.namespace} route replace {route.prefix} via {route.via}")
+        return vm
+
+    def _external_machine(self, layout: Layout, port: sb.PortBinding, name: str) -> Vm:
+        """The machine of an `external` port, such as one with SR-IOV. It is on the physical network of its switch."""
+        if name not in self.machines:
+            switch = self.switch_with(port.logical_port)
+            localnet = next((each for each in layout.ports_on([port.datapath]) if each.type == "localnet"), None)
+            if localnet is None:
+                raise Mistake(f"{name} is an external port, and its switch has no physical network")
+            self._start(datapaths=self._datapaths_of(layout, port.logical_port, switch))
+            mac, addresses = addresses_of(self.find_port(port.logical_port))
+            subnets = [switch.subnet_of(address) for address in addresses]
+            interfaces = [f"{address}/{subnet.prefixlen}" for address, subnet in zip(addresses, subnets)]
+            gateways = [gateway for subnet in subnets if (gateway := self.gateway_in(switch, subnet))]
+            self._physical_networks.add_machine(name, segment_of(localnet), interfaces, gateways, mac)
+        machine = super().find(name)
+        machine.port = port.logical_port
+        machine.switch = self.switch_with(port.logical_port)
+        return machine
+
+    def _boot(self, vm: Vm, interfaces: Sequence[str], image: str) -> Vm:
+        self.progress(f"VM {vm.name}")
+        self.sync()
+        layout = self._layout()
+        served = layout.served_ports(vm.port, vm.addresses)
+        self._start(hosts=[vm.host], datapaths=self._datapaths_of(layout, vm.port, vm.switch), but_port=vm.port)
+        try:
+            super()._boot(vm, interfaces, image)
+        except Failed:
+            if vm.name not in self.vms or vm.port not in self._port_names:
+                raise
+            self._use_static_addresses(vm, interfaces)
+        for protocol, number in sorted(served):
+            vm.serve(number, udp=protocol == "udp")
+        self.progress("")
+        return vm
+
+    def _use_static_addresses(self, vm: Vm, interfaces: Sequence[str]) -> None:
+        """Configure a VM whose DHCP gets no answer. In the cloud, it may still have an earlier lease."""
+        self._notes.append(f"{vm.name} gets no answer from DHCP, so it has its port's addresses; see `why {vm.name} dhcp`")
+        vm.uses_dhcp = False
+        self.must(vm.host, f"ip netns exec {vm.namespace} dhclient -r {vm.device}")
+        for interface in interfaces:
+            if ":" not in interface:
+                self.must(vm.host, f"ip -n {vm.namespace} addr add {interface} dev {vm.device}")
+        self._route(vm)
+
+    def _device_for(self, vm: Vm, port: nb.LogicalSwitchPort) -> list[str]:
+        """Remove the port's placeholder only after its device is plugged, so that the port stays bound."""
+        for node in self.nodes.values():
+            if node.name != vm.host and node.running:
+                node.shell.run(_unplugging(port.name))
+        return [*super()._device_for(vm, port), _unplugging(port.name)]
+
+    def _start(self, *, hosts: Iterable[str] = (), datapaths: Iterable[str] = (), but_port: str = "") -> None:
+        """Start some hosts, and the tenants of some datapaths with their gateways."""
+        layout = self._layout()
+        new_datapaths = layout.tenant_of(datapaths) & self.dormant_datapaths
+        gateways = set(layout.gateways_of(new_datapaths))
+        wanted = set(hosts)
+        new_hosts = [name for name, uuid in self.dormant_hosts.items() if name in wanted or uuid in gateways]
+        if not new_hosts and not new_datapaths:
+            return
+
+        was_starting = self._is_starting
+        self._is_starting = True
+        try:
+            for name in new_hosts:
+                self.progress(f"host {name}")
+                self._add_host(name)
+            started = {port.datapath for port in layout.ports.values()} - self.dormant_datapaths
+            ports = [port for port in layout.ports_on(started | new_datapaths) if port.type == "" and not port.parent_port]
+            new_ports = [port for port in ports if port.datapath in new_datapaths or self.host_of_port(port) in new_hosts]
+            self._plug_placeholders(new_ports)
+            self.dormant_datapaths -= new_datapaths
+            for name in new_hosts:
+                self.must(name, f"ovs-vsctl set open_vswitch . external_ids:ovn-remote=tcp:{CENTRAL_ADDRESS}:{SOUTHBOUND_PORT}")
+            for node in self.nodes.values():
+                node.agent_bell()
+            self.progress("flows")
+            self.settle()
+            self._start_monitored(layout, [port for port in new_ports if port.logical_port != but_port])
+        finally:
+            self._is_starting = was_starting
+            self.progress("")
+
+    def _start_monitored(self, layout: Layout, ports: Iterable[sb.PortBinding]) -> None:
+        """Start the VMs that their hosts' health checks would otherwise take for dead."""
+        monitored = layout.monitored_ports()
+        for port in ports:
+            if port.logical_port in monitored and self.host_of_port(port) in self.nodes:
+                with suppress(Mistake):
+                    self._machine_of(port.logical_port)
+
+    def _plug_placeholders(self, ports: Iterable[sb.PortBinding]) -> None:
+        """Give the bound ports of started hosts an interface without a VM, so that the hosts do not release them."""
+        for port in ports:
+            node = self.nodes.get(self.host_of_port(port))
+            if node is not None and node.running:
+                version = port.options.get("iface-id-ver")
+                settings = [f"external_ids:iface-id-ver={json.dumps(version)}"] if version else []
+                node.shell.run(binding(_placeholder(port.logical_port), port.logical_port, "type=internal", *settings))
+
+    def _add_host(self, name: str) -> None:
+        """Add a host with the settings that its Chassis row shows. It does not connect yet."""
+        southbound = self.southbound()
+        chassis = rows_of(southbound, sb.Chassis).get(self.dormant_hosts.pop(name))
+        if chassis is None:
+            raise Mistake(f"the chassis of {name} has been deleted")
+        encaps = [rows_of(southbound, sb.Encap)[uuid] for uuid in chassis.encaps]
+        address = self._tunnel_address(encaps)
+        node = self.node(name, address)
+        settings: dict[str, str] = {key: chassis.other_config.get(key, "") for key in ECHOED_SETTINGS}
+        settings |= {
+            "system-id": chassis.name,
+            "hostname": chassis.hostname,
+            "ovn-encap-type": ",".join(sorted({encap.type for encap in encaps})),
+            "ovn-encap-ip": address,
+            "ovn-transport-zones": ",".join(chassis.transport_zones),
+            "ovn-is-interconn": chassis.other_config.get(ChassisConfig.is_interconn, ""),
+        }
+        columns = [f"external_ids:{key}={json.dumps(value)}" for key, value in settings.items() if value]
+        self.must(name, shlex.join(["ovs-vsctl", "set", "open_vswitch", ".", *columns]))
+        self.must(name, "ovs-vsctl add-br br-int -- set bridge br-int fail-mode=secure")
+        networks_of_bridges = {bridge: network for network, bridge in reversed(bridge_mappings(chassis).items())}
+        for number, (bridge, network) in enumerate(networks_of_bridges.items(), 1):
+            node.plug(f"eth{number}", self._physical_networks.lan(network))
+            node.shell.call(["ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, f"eth{number}"])
+
+    def _tunnel_address(self, encaps: Sequence[sb.Encap]) -> str:
+        """The host's IPv4 tunnel address, or a new one, because the lab's underlay has no IPv6."""
+        for encap in sorted(encaps, key=lambda each: each.ip):
+            with suppress(ValueError):
+                if str(IPv4Address(encap.ip)) not in self.addresses.values():
+                    return encap.ip
+        return str(CENTRAL_ADDRESS + len(self.nodes))
+
+
+def _placeholder(port: str) -> str:
+    return device_name(f"/{port}").replace("vm-", "idle")
+
+
+def _unplugging(port: str) -> str:
+    return f"ovs-vsctl --if-exists del-port {_placeholder(port)}"

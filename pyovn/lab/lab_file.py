@@ -1,0 +1,66 @@
+"""`load` and `save`: a lab from a topology file or a saved lab, and a saved lab from a running one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from pyovn.lab import topology_file
+from pyovn.lab.network import Network
+
+if TYPE_CHECKING:
+    from pyovn.lab.saved.file import SavedLab
+
+SUFFIX = ".lab"
+
+# The functions below import the modules for saved labs and for copies of clouds only when they need them, because most labs do not.
+
+
+def load(topology: str | Path) -> Network:
+    """Build the simulated network of a topology file, given as its text or path, or start a saved lab, given as a path that ends in
+    `.lab`. Raises `Mistake` if the file is invalid.
+    """
+    if is_saved_lab(str(topology)):
+        from pyovn.lab.saved.file import decode
+
+        return resume(decode(Path(topology).read_bytes()))
+    return topology_file.load(topology)
+
+
+def is_saved_lab(path: str) -> bool:
+    return "\n" not in path and path.lower().endswith(SUFFIX)
+
+
+def resume(lab: SavedLab, progress: Callable[[str], None] = lambda text: None) -> Network:
+    """Start the network of a saved lab. Raises `Mistake`."""
+    if lab.copy is not None:
+        from pyovn.lab.cloud_copy.importing import resume_copy
+
+        return resume_copy(lab, progress)
+    from pyovn.lab.saved.loading import seed_for, start_saved
+
+    return start_saved(lab, Network(seed=seed_for(lab)), progress)
+
+
+def save(network: Network, path: str | Path) -> list[str]:
+    """Write a network to a file whose name ends in `.lab`. Returns a phrase for each part that the file lacks, such as a running server."""
+    data, lost = saved(network)
+    Path(path).write_bytes(data)
+    return lost
+
+
+def saved(network: Network, topology: dict[str, Any] | None = None) -> tuple[bytes, list[str]]:
+    """The contents of the file that `save` writes, and its result."""
+    from pyovn.lab.cloud_copy.importing import describe_copy
+    from pyovn.lab.cloud_copy.network import CloudCopy
+    from pyovn.lab.saved.file import encode
+    from pyovn.lab.saved.saving import describe_network, not_kept
+
+    with network.lock:
+        network.sync()
+        lab = describe_network(network)
+        lab.topology = topology
+        if isinstance(network, CloudCopy):
+            lab.copy = describe_copy(network)
+        return encode(lab), not_kept(network)

@@ -1,0 +1,187 @@
+"""Starts the network of a saved lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from ipaddress import ip_address, ip_interface, ip_network
+from typing import TypeVar
+from zlib import crc32
+
+from pyovn.daemons.process import ProgramError
+from pyovn.lab.databases import PLACES
+from pyovn.lab.guest.guest import Guest
+from pyovn.lab.guest.linux_bridge import LinuxBridge
+from pyovn.lab.guest.routing import Route
+from pyovn.lab.link import change
+from pyovn.lab.machine import Machine
+from pyovn.lab.mistake import Mistake
+from pyovn.lab.network import Network
+from pyovn.lab.node import Node
+from pyovn.lab.saved.file import SavedDevice, SavedLab, SavedMachine, SavedVm
+from pyovn.lab.underlay import UPLINK
+from pyovn.lab.vm import Vm
+from pyovn.ovsdb.errors import OvsdbError
+
+N = TypeVar("N", bound=Network)
+
+Devices = dict[str, Guest]
+"""The devices of a machine by their keys."""
+
+
+def seed_for(lab: SavedLab) -> int:
+    """A seed that differs from that of the saved network, whose UUIDs would otherwise be generated again."""
+    seed = 0
+    for machine in lab.machines:
+        for text in machine.databases.values():
+            seed = crc32(text.encode(), seed)
+    return seed
+
+
+def start_saved(lab: SavedLab, network: N, progress: Callable[[str], None] = lambda text: None) -> N:
+    """Fill an empty network, which must have the seed from `seed_for`. Raises `Mistake` if the description contradicts itself."""
+    if not any(machine.is_central for machine in lab.machines):
+        raise Mistake("the saved lab is damaged: it has no central node")
+    try:
+        _start(lab, network, progress)
+    except (KeyError, ValueError, OvsdbError, ProgramError) as error:
+        raise Mistake(f"the saved lab is damaged: {error}") from None
+    return network
+
+
+def _start(lab: SavedLab, network: Network, progress: Callable[[str], None]) -> None:
+    network.world.now = lab.now
+    devices: dict[str, Devices] = {}
+    for number, saved in enumerate(lab.machines, 1):
+        progress(f"host {saved.name} ({number} of {len(lab.machines)})")
+        devices[saved.name] = _add_machine(network, saved)
+
+    progress("daemons")
+    network.wait(0)
+    for saved in lab.machines:
+        _configure_devices(network.host(saved.name), saved, devices[saved.name])
+    for vm in lab.vms:
+        network.vms[vm.name] = _vm_of(network, vm)
+    network.settle()
+
+    progress("addresses")
+    for saved in lab.machines:
+        for device in saved.devices:
+            _obtain_leases(devices[saved.name][device.key], device)
+    for saved in lab.machines:
+        _restore_faults(network, saved, devices[saved.name])
+
+
+def _add_machine(network: Network, saved: SavedMachine) -> Devices:
+    """Add a machine with its files, its databases, and the devices that exist before ovs-vswitchd starts."""
+    machine: Machine
+    if saved.address:
+        uplink = next((device.key for device in saved.devices if device.kind == "uplink"), UPLINK)
+        machine = network.node(saved.name, saved.address, central=saved.is_central, uplink=uplink)
+    else:
+        machine = network.machine(saved.name)
+    machine.shell.clock_offset_s = saved.clock_offset_s
+    machine.shell.files.folders.update(saved.directories)
+    machine.namespaces.names.update(saved.namespaces)
+    machine.namespaces.loopbacks.update(saved.loopbacks)
+    for namespace, name, value in saved.sysctls:
+        machine.devices.settings[namespace, name] = value
+
+    devices = _create_devices(network, machine, saved)
+    if isinstance(machine, Node):
+        _replace_databases(machine, saved.databases)
+    return devices
+
+
+def _replace_databases(node: Node, databases: dict[str, str]) -> None:
+    node.stop()
+    for name, text in databases.items():
+        path, _, _ = PLACES[name]
+        node.disk.remove(path)
+        file = node.disk.create(path)
+        file.append(text.encode())
+        file.sync()
+    node.disk.sync_folder("/")
+    node.start()
+
+
+def _create_devices(network: Network, machine: Machine, saved: SavedMachine) -> Devices:
+    devices: Devices = {}
+    for device in saved.devices:
+        if device.kind == "uplink" and isinstance(machine, Node):
+            devices[device.key] = machine.uplink
+        elif device.kind == "card":
+            lan = network.lans.get(device.link) or network.lan(device.link)
+            devices[device.key] = machine.plug(device.key, lan)
+        elif device.kind != "internal":
+            devices[device.key] = machine.devices.add(device.name, 0, lambda frame: None, device.namespace)
+    return devices
+
+
+def _configure_devices(machine: Machine, saved: SavedMachine, devices: Devices) -> None:
+    # Adding a node writes /etc/hosts on all nodes, so the files come only now.
+    machine.shell.files.texts.update(saved.files)
+    if isinstance(machine, Node):
+        devices.update(machine.vswitchd.internal_devices)
+    for device in saved.devices:
+        _wire(machine, devices, device)
+    for device in saved.devices:
+        guest = devices[device.key]
+        if device.bridge:
+            machine.devices.bridges[devices[device.bridge]].add(guest)
+        _configure(guest, device)
+        for address in saved.loopbacks.get(device.namespace, ()):
+            guest.stack.routing.local.add(ip_interface(address).ip)
+
+
+def _wire(machine: Machine, devices: Devices, saved: SavedDevice) -> None:
+    guest = devices[saved.key]
+    if saved.kind == "veth":
+        guest.peer = devices[saved.link]
+        guest.far = guest.peer.hear
+    elif saved.kind == "vlan":
+        lower = devices[saved.link]
+        lower.vlans[saved.vlan] = guest
+        guest.far = partial(lower.send_tagged, saved.vlan)
+    elif saved.kind == "bridge":
+        machine.devices.bridges[guest] = LinuxBridge(guest)
+
+
+def _configure(guest: Guest, saved: SavedDevice) -> None:
+    guest.move(saved.namespace)
+    guest.name = saved.name
+    guest.mac = saved.mac
+    guest.mtu = saved.mtu
+    guest.up = saved.up
+    routing = guest.stack.routing
+    for address in saved.addresses:
+        routing.assign(ip_interface(address))
+    for route in saved.routes:
+        via = ip_address(route.via) if route.via else None
+        routing.add(Route(ip_network(route.network), via, metric=route.metric))
+    guest.wake()
+
+
+def _vm_of(network: Network, saved: SavedVm) -> Vm:
+    network.check_host(saved.host)
+    switch = network.switch_with(saved.port)
+    addresses = tuple(ip_address(address) for address in saved.addresses)
+    return Vm(
+        network, saved.name, saved.host, switch, saved.mac, addresses, saved.port, saved.device, saved.uses_dhcp, saved.is_routed_by_lab
+    )
+
+
+def _obtain_leases(guest: Guest, saved: SavedDevice) -> None:
+    if saved.dhcp4 and saved.up:
+        guest.dhcp()
+    if saved.dhcp6 and saved.up:
+        guest.dhcp6()
+
+
+def _restore_faults(network: Network, saved: SavedMachine, devices: Devices) -> None:
+    for device in saved.devices:
+        change(devices[device.key].link, device.cable.split())
+    for daemon in saved.stopped_daemons:
+        network.stop(saved.name, daemon)
+    if saved.is_off:
+        network.stop(saved.name)

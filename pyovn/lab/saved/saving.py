@@ -1,0 +1,183 @@
+"""Describes a running network as a saved lab, and names the parts that the description lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.lab.files import FOLDERS
+from pyovn.lab.guest.device import Device
+from pyovn.lab.guest.guest import Guest
+from pyovn.lab.link import describe
+from pyovn.lab.machine import Machine
+from pyovn.lab.network import Network
+from pyovn.lab.node import Node
+from pyovn.lab.saved.file import FORMAT, VERSION, DeviceKind, SavedDevice, SavedLab, SavedMachine, SavedRoute, SavedVm
+from pyovn.lab.vm import Vm
+from pyovn.ovsdb.storage.record import snapshot
+from pyovn.schemas import nb, sb, vswitch
+
+KEPT_DATABASES = (nb.SCHEMA, sb.SCHEMA, vswitch.SCHEMA)
+LOG_DIRECTORY = "/var/log/"
+
+
+def describe_network(network: Network) -> SavedLab:
+    machines = [_describe_machine(network, network.host(name)) for name in (*network.nodes, *network.machines)]
+    vms = [_describe_vm(vm) for vm in network.vms.values()]
+    return SavedLab(FORMAT, VERSION, machines, network.now, vms)
+
+
+def _describe_vm(vm: Vm) -> SavedVm:
+    addresses = [str(address) for address in vm.addresses]
+    return SavedVm(vm.name, vm.host, vm.port, vm.device, vm.mac, addresses, vm.uses_dhcp, vm.is_routed_by_lab)
+
+
+def _describe_machine(network: Network, machine: Machine) -> SavedMachine:
+    files = machine.shell.files
+    saved = SavedMachine(
+        machine.name,
+        devices=[_describe_device(network, machine, device) for device in machine.guests.values()],
+        namespaces=sorted(machine.namespaces.names),
+        loopbacks=dict(machine.namespaces.loopbacks),
+        sysctls=[(namespace, name, value) for (namespace, name), value in machine.devices.settings.items()],
+        files={path: text for path, text in files.texts.items() if _is_kept(path, text)},
+        directories=sorted(files.folders - FOLDERS),
+        clock_offset_s=machine.shell.clock_offset_s,
+    )
+    if isinstance(machine, Node):
+        saved.address = network.addresses[machine.name]
+        saved.is_central = machine.central is not None and machine.central.databases.host is machine
+        saved.databases = dict(_database_files(machine))
+        saved.is_off = not machine.running
+        if machine.running:
+            saved.stopped_daemons = [name for name, daemon in _usual_daemons(machine) if not daemon]
+    return saved
+
+
+def _usual_daemons(node: Node) -> Iterator[tuple[str, bool]]:
+    """The node's daemons that a saved lab starts, each with whether it runs."""
+    for name, daemon in node.daemons.items():
+        if daemon.host is node and name not in node.other_daemons:
+            yield name, daemon.running
+
+
+def _is_kept(path: str, text: str) -> bool:
+    """Whether a file is kept. Logs and binary files, such as captures, are not."""
+    return not path.startswith(LOG_DIRECTORY) and _is_text(text)
+
+
+def _is_text(text: str) -> bool:
+    try:
+        text.encode()
+    except UnicodeEncodeError:
+        return False
+    return True
+
+
+def _database_files(node: Node) -> Iterator[tuple[str, str]]:
+    for server in node.servers:
+        for name, served in server.server.databases.items():
+            if server.host is node and name in KEPT_DATABASES:
+                yield name, snapshot(served.database, node.wall_ms(), "saved lab").decode()
+
+
+def _key_of(machine: Machine, device: Device) -> str:
+    if isinstance(machine, Node):
+        for interface, internal in machine.vswitchd.internal_devices.items():
+            if internal is device:
+                return interface
+    return next(key for key, each in machine.guests.items() if each is device)
+
+
+def _describe_device(network: Network, machine: Machine, device: Guest) -> SavedDevice:
+    key = _key_of(machine, device)
+    kind, link, vlan = _wiring_of(network, machine, device, key)
+    saved = SavedDevice(key, kind, device.name, device.mac, device.mtu, device.up, device.namespace, link, vlan)
+    for own, bridge in machine.devices.bridges.items():
+        if device in bridge.ports:
+            saved.bridge = _key_of(machine, own)
+
+    routing = device.stack.routing
+    static = [interface for interface in routing.addresses if interface not in routing.lifetimes]
+    saved.addresses = [str(interface) for interface in static]
+    for route in routing.added:
+        if route.origin not in ("dhcp", "ra"):
+            saved.routes.append(SavedRoute(str(route.network), str(route.via or ""), route.metric))
+    saved.dhcp4 = device.stack.leases.v4 is not None
+    saved.dhcp6 = device.stack.leases.v6 is not None
+
+    settings = describe(device.link).split()
+    if isinstance(machine, Node) and not machine.running:
+        # A host that is off has all its cables down.
+        settings[0] = "up"
+    saved.cable = " ".join(setting for setting in settings if setting != "up")
+    return saved
+
+
+def _wiring_of(network: Network, machine: Machine, device: Guest, key: str) -> tuple[DeviceKind, str, int]:
+    """A device's kind, the network or device that it is linked to, and its VLAN."""
+    if isinstance(machine, Node) and device is machine.uplink:
+        return "uplink", "", 0
+    if device.is_virtual:
+        return "internal", "", 0
+    if device.peer is not None:
+        return "veth", _key_of(machine, device.peer), 0
+    if device in machine.devices.bridges:
+        return "bridge", "", 0
+    for name, lan in network.lans.items():
+        if (machine.name, key) in lan.ends:
+            return "card", name, 0
+    for lower in machine.guests.values():
+        for vlan, upper in lower.vlans.items():
+            if upper is device:
+                return "vlan", _key_of(machine, lower), vlan
+    return "dummy", "", 0
+
+
+def not_kept(network: Network) -> list[str]:
+    """A phrase for each part of the network that a saved lab lacks. Caches and open connections are never kept, and are not listed."""
+    lost: list[str] = []
+    for name in network.shells():
+        machine = network.host(name)
+        lost += (f"the job `{job.line}` on {name}" for job in machine.shell.jobs.running)
+        lost += (f"the binary file {name}:{path}" for path, text in machine.shell.files.texts.items() if not _is_text(text))
+        lost += _lost_in_devices(network, machine)
+        if isinstance(machine, Node):
+            lost += _lost_in_daemons(machine)
+    if network.underlay.cut or network.underlay.filtered:
+        lost.append("the blocked paths of the underlay")
+    return lost
+
+
+def _lost_in_devices(network: Network, machine: Machine) -> Iterator[str]:
+    vm_names = {vm.namespace: vm.name for vm in network.vms.values() if vm.host == machine.name}
+    for device in machine.guests.values():
+        owner = vm_names.get(device.namespace, machine.name)
+        ports = [f"tcp/{port}" for port in device.stack.tcp.servers]
+        ports += (f"udp/{port}" for port, socket in device.stack.udp.bound.items() if socket.answer is not None)
+        if ports:
+            yield f"the servers of {owner} on {', '.join(ports)}"
+        if device.queue is not None:
+            yield f"the qdisc of {device.name} on {owner}"
+        if device.name_servers:
+            yield f"the static DNS servers of {owner}"
+
+
+def _lost_in_daemons(node: Node) -> Iterator[str]:
+    for name in node.other_daemons:
+        yield f"{name} on {node.name}"
+    for server in node.servers:
+        for name in server.server.databases:
+            if server.host is node and name not in (*KEPT_DATABASES, "_Server"):
+                yield f"the database {name} on {node.name}"
+    if not node.vswitchd.running:
+        return
+    integration_bridge = node.ovn_controller.settings.get("ovn-bridge", "br-int")
+    for bridge in node.switch.applied.bridges:
+        if bridge != integration_bridge and _has_own_flows(node, bridge):
+            yield f"the OpenFlow flows of {bridge} on {node.name}"
+
+
+def _has_own_flows(node: Node, bridge: str) -> bool:
+    """Whether a bridge has other flows than the one with which it starts."""
+    flows = node.shell.call(["ovs-ofctl", "--no-stats", "dump-flows", bridge]).out.split()
+    return flows not in ([], ["priority=0", "actions=NORMAL"])
