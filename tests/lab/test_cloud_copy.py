@@ -1,0 +1,92 @@
+"""`pyovn lab --nb` on the recorded databases of real clouds."""
+
+import gzip
+import shutil
+import socket
+
+import pytest
+
+from pyovn.lab import load, save
+from pyovn.lab.prompt import Prompt
+from pyovn.programs.subcommands.lab import main
+from tests.clouds.answers import probes_in
+from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
+from tests.lab.copies import copy_of, passes, sampled_comparisons
+
+OPENSTACK = RECORDINGS / "openstack/databases/24"
+FLOATING_IP = "172.24.4.164"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("cloud", "moment"),
+    [
+        pytest.param("openstack", "24", marks=pytest.mark.essential),
+        ("openstack", "14"),
+        *(("lxd", moment) for moment in ("6", "10", "12")),
+    ],
+)
+def test_packets_in_the_copy_fare_as_the_probes_in_the_real_cloud(cloud, moment):
+    copy = copy_of(RECORDINGS / cloud / "databases" / moment)
+    probes = [probe for probe in probes_in(RECORDINGS / cloud) if probe["databases"] == moment]
+    results = [passes(copy, probe["port"], probe["destination"], probe["traffic"], probe.get("size", 0)) for probe in probes]
+    assert results == [probe["passes"] for probe in probes] != []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("databases", [OPENSTACK, RECORDINGS / "lxd/databases/12", f"{RECORDINGS}/kubernetes/databases/27#n1"], ids=str)
+def test_packets_in_the_copy_agree_with_why_on_the_original_files(databases):
+    comparisons = list(sampled_comparisons(databases, pairs=15, seed=0))
+    assert [(question, verdict) for question, verdict, agrees in comparisons if agrees is False] == []
+    assert sum(agrees is True for _, _, agrees in comparisons) >= 10
+
+
+@pytest.mark.long
+@pytest.mark.essential
+def test_copy_starts_hosts_on_demand_fails_over_and_resumes(tmp_path):
+    copy = copy_of(OPENSTACK)
+    assert copy.hosts() == ["central"] and not copy.vms
+    placement = {name: host for name, host, _ in copy.dormant_vms()}
+    assert copy.find("web2").host == placement["web2"]
+    assert "db1" not in copy.vms
+    assert copy.find("web2").ping("1.1.1.1", 2)
+
+    save(copy, tmp_path / "cloud.lab")
+    resumed = load(tmp_path / "cloud.lab")
+    assert resumed.find("db1").host == placement["db1"]
+    gateway = next(host for name, host in resumed.routers.items() if resumed.shown_name(name) == "shop-router")
+    sender = next(name for name in ("web1", "web2", "web3") if placement.get(name, gateway) != gateway)
+    assert resumed.find(sender).ping("1.1.1.1", 2)
+    assert Prompt(resumed, None).run(f"stop {gateway}").status == 0
+    resumed.wait(10)
+    assert resumed.find(sender).ping("1.1.1.1", 2)
+
+
+@pytest.mark.long
+def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys):
+    shutil.copytree(OPENSTACK, tmp_path / "cloud")
+    before = {path: path.read_bytes() for path in (tmp_path / "cloud").iterdir()}
+    for method in ("connect", "connect_ex", "bind"):
+        monkeypatch.setattr(socket.socket, method, lambda *arguments: pytest.fail("the copy has used a real socket"))
+    lines = ["ovn-nbctl set-connection ptcp:6641:127.0.0.1", "ovn-nbctl ls-add new", "web2 ping -c 2 1.1.1.1"]
+    assert main([f"--nb={tmp_path}/cloud", *(f"-c{line}" for line in lines)]) == 0
+    assert {path: path.read_bytes() for path in (tmp_path / "cloud").iterdir()} == before
+
+
+@pytest.mark.long
+def test_copy_without_a_southbound_database_invents_hosts_and_says_so(tmp_path, capsys):
+    northbound = tmp_path / "nb.db"
+    northbound.write_bytes(gzip.decompress((OPENSTACK / "central-ovnnb_db.db.gz").read_bytes()))
+    assert main([f"--nb={northbound}", "-c", "web2 ping -c 2 web3"]) == 0
+    assert "without a southbound database" in capsys.readouterr().err
+
+
+def test_copy_of_several_zones_is_refused_with_the_way_to_choose_one(capsys):
+    assert main([f"--nb={RECORDINGS}/kubernetes/databases/19", "-c", "show"]) == 2
+    assert "the lab copies one zone; --nb=PATH#TEXT" in capsys.readouterr().err
+
+
+def test_file_that_is_no_database_is_refused_in_one_line(tmp_path, capsys):
+    (tmp_path / "nb.db").write_text("hello\n")
+    assert main([f"--nb={tmp_path}/nb.db", "-c", "show"]) == 2
+    assert capsys.readouterr().err.count("\n") == 1
