@@ -60,6 +60,7 @@ USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
     "pyovn/ebpf/compiler.py": "ctypes, for the layout of structures; reads the source of the functions that it compiles",
     "pyovn/ebpf/language.py": "ctypes, for the layout of structures",
+    "pyovn/lab/lab_file.py": "reads and writes the files that `load` and `save` are given",
     "pyovn/lab/network.py": "the path of the package's tutorials",
     "pyovn/lab/topology_file.py": "reads the file that `load` is given",
     "pyovn/diagnostics/map/files.py": "reads the package's own page",

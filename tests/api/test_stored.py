@@ -1,5 +1,6 @@
 """Files and kernel state from earlier releases stay readable. The data files are never regenerated; tests/ovsdb covers databases."""
 
+import gzip
 import json
 from pathlib import Path
 
@@ -56,6 +57,18 @@ def test_stored_topology_and_check_files_load(name):
     # route.
     results = json.loads(net.sh("left", "pyovn check --json /expected").out)["results"]
     assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
+
+
+def test_stored_lab_resumes_with_its_uuids_cables_and_acls(tmp_path):
+    path = tmp_path / "network.lab"
+    path.write_bytes(gzip.decompress((DATA / "network.lab.gz").read_bytes()))
+    net = load(path)
+    vm1 = net.vms["vm1"]
+    vm2 = net.vms["vm2"]
+    assert net.nbctl("get", "Logical_Switch", "web", "_uuid") == "554d4072-c9d8-4185-a048-2f0c2f4960a9"
+    assert (vm2.host, vm2.mac, vm2.address) == ("right", "02:00:00:00:00:50", "10.0.1.50")
+    assert "time=20." in vm1.ping(vm2, 2).text and vm1.ping("172.16.0.1", 2)
+    assert "ACL" in vm1.request(vm2, 22).why
 
 
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])

@@ -14,7 +14,6 @@ from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.lab.copies import copy_of, passes, sampled_comparisons
 
 OPENSTACK = RECORDINGS / "openstack/databases/24"
-FLOATING_IP = "172.24.4.164"
 
 
 @pytest.mark.long
@@ -34,9 +33,9 @@ def test_packets_in_the_copy_fare_as_the_probes_in_the_real_cloud(cloud, moment)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("databases", [OPENSTACK, RECORDINGS / "lxd/databases/12", f"{RECORDINGS}/kubernetes/databases/27#n1"], ids=str)
+@pytest.mark.parametrize("databases", ["openstack/databases/24", "lxd/databases/12", "kubernetes/databases/27#n1"])
 def test_packets_in_the_copy_agree_with_why_on_the_original_files(databases):
-    comparisons = list(sampled_comparisons(databases, pairs=15, seed=0))
+    comparisons = list(sampled_comparisons(f"{RECORDINGS}/{databases}", pairs=15, seed=0))
     assert [(question, verdict) for question, verdict, agrees in comparisons if agrees is False] == []
     assert sum(agrees is True for _, _, agrees in comparisons) >= 10
 
@@ -47,19 +46,25 @@ def test_copy_starts_hosts_on_demand_fails_over_and_resumes(tmp_path):
     copy = copy_of(OPENSTACK)
     assert copy.hosts() == ["central"] and not copy.vms
     placement = {name: host for name, host, _ in copy.dormant_vms()}
-    assert copy.find("web2").host == placement["web2"]
-    assert "db1" not in copy.vms
-    assert copy.find("web2").ping("1.1.1.1", 2)
+    assert copy.find("web3").host == placement["web3"]
+    assert "app1" not in copy.vms
+    assert copy.find("web3").ping("1.1.1.1", 2)
 
     save(copy, tmp_path / "cloud.lab")
     resumed = load(tmp_path / "cloud.lab")
-    assert resumed.find("db1").host == placement["db1"]
-    gateway = next(host for name, host in resumed.routers.items() if resumed.shown_name(name) == "shop-router")
-    sender = next(name for name in ("web1", "web2", "web3") if placement.get(name, gateway) != gateway)
+    assert resumed.find("app1").host == placement["app1"]
+    gateway = next(host for name, host in resumed.routers.items() if resumed.shown_name(name) == "shop")
+    sender = next(name for name in ("web1", "web3", "fast1") if placement.get(name, gateway) != gateway)
     assert resumed.find(sender).ping("1.1.1.1", 2)
     assert Prompt(resumed, None).run(f"stop {gateway}").status == 0
     resumed.wait(10)
     assert resumed.find(sender).ping("1.1.1.1", 2)
+
+
+@pytest.mark.long
+def test_replies_return_to_a_routed_network_by_a_route_that_a_note_names(capsys):
+    assert main([f"--nb={RECORDINGS}/lxd/databases/6", "-c", "mail ping -c 2 1.1.1.1"]) == 0
+    assert "assumes that the physical router routes 203.0.113.2 via 172.24.4.101" in capsys.readouterr().err
 
 
 @pytest.mark.long
@@ -68,7 +73,7 @@ def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys)
     before = {path: path.read_bytes() for path in (tmp_path / "cloud").iterdir()}
     for method in ("connect", "connect_ex", "bind"):
         monkeypatch.setattr(socket.socket, method, lambda *arguments: pytest.fail("the copy has used a real socket"))
-    lines = ["ovn-nbctl set-connection ptcp:6641:127.0.0.1", "ovn-nbctl ls-add new", "web2 ping -c 2 1.1.1.1"]
+    lines = ["ovn-nbctl set-connection ptcp:6641:127.0.0.1", "ovn-nbctl ls-add new", "web3 ping -c 2 1.1.1.1"]
     assert main([f"--nb={tmp_path}/cloud", *(f"-c{line}" for line in lines)]) == 0
     assert {path: path.read_bytes() for path in (tmp_path / "cloud").iterdir()} == before
 
@@ -77,7 +82,7 @@ def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys)
 def test_copy_without_a_southbound_database_invents_hosts_and_says_so(tmp_path, capsys):
     northbound = tmp_path / "nb.db"
     northbound.write_bytes(gzip.decompress((OPENSTACK / "central-ovnnb_db.db.gz").read_bytes()))
-    assert main([f"--nb={northbound}", "-c", "web2 ping -c 2 web3"]) == 0
+    assert main([f"--nb={northbound}", "-c", "web3 ping -c 2 fast1"]) == 0
     assert "without a southbound database" in capsys.readouterr().err
 
 

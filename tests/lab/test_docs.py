@@ -16,7 +16,9 @@ from pyovn.lab.page.prompts import ELSEWHERE
 from pyovn.lab.prompt import COMMANDS, Prompt
 from pyovn.lab.topology_file import SMALL, read
 from pyovn.programs.subcommands.lab import main
+from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.docs.pages import blocks
+from tests.lab.copies import copy_of
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
 LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
@@ -42,13 +44,26 @@ def block(begin, fence="```"):
     return re.search(rf"^{fence}{begin}(.*?)^{fence}$", LAB, re.MULTILINE | re.DOTALL)[1]
 
 
-@pytest.mark.long
-def test_prompt_example_matches_the_output():
-    prompt = Prompt(load(SMALL), read(SMALL))
-    session = "".join(blocks("docs/tutorials/lab.md", language=""))
+def play(prompt, session):
     for line, *expected in map(str.splitlines, session.split("lab> ")[1:]):
         outcome = prompt.run(line)
         assert matches(tuple(expected), outcome.out + outcome.err), outcome
+
+
+@pytest.mark.long
+def test_prompt_example_matches_the_output():
+    play(Prompt(load(SMALL), read(SMALL)), "".join(blocks("docs/tutorials/lab.md", language="")))
+
+
+def test_example_of_a_vm_on_a_port_matches_the_output():
+    (session,) = blocks("docs/reference/lab.md", "VMs", language="")
+    play(Prompt(load(SMALL), read(SMALL)), session)
+
+
+@pytest.mark.long
+def test_example_of_a_copy_matches_the_output():
+    (session,) = blocks("docs/reference/lab.md", "A copy of a real cloud", language="")
+    play(Prompt(copy_of(RECORDINGS / "openstack/databases/24"), None), session.replace("$ pyovn lab --nb=databases/", "lab> show"))
 
 
 def test_topology_examples_load(capsys):

@@ -62,7 +62,7 @@ def test_prompt_commands_stop_hosts_and_inject_packet_loss_on_cables(prompt):
 
 
 def test_tab_completes_vm_names_commands_and_arguments(prompt):
-    assert prompt.complete("vm") == ["vm1", "vm2"]
+    assert prompt.complete("vm") == ["vm", "vm1", "vm2"]
     assert prompt.complete("vm1 pi") == ["ping"]
     assert prompt.complete("vm1 ping d") == ["db1", "db2"]
     assert "ovn-nbctl" in prompt.complete("node1 ovn")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_interface
 
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.switches import parse_entry, rows_of
@@ -35,9 +35,10 @@ class Layout:
         self.ports = {row.logical_port: row for row in rows_of(southbound, sb.PortBinding).values()}
         self._ports_on: dict[str, list[sb.PortBinding]] = defaultdict(list)
         self._holders: dict[Address, list[sb.PortBinding]] = defaultdict(list)
+        dynamic = {row.name: row.dynamic_addresses for row in rows_of(northbound, nb.LogicalSwitchPort).values()}
         for port in self.ports.values():
             self._ports_on[port.datapath].append(port)
-            for entry in port.mac:
+            for entry in (*port.mac, dynamic.get(port.logical_port) or ""):
                 for address in parse_entry(entry)[1]:
                     self._holders[address].append(port)
         self._provider_switches = {port.datapath for port in self.ports.values() if port.type == "localnet"}
@@ -68,6 +69,27 @@ class Layout:
                 if peer is not None and peer.datapath == switch:
                     routers.add(port.datapath)
         return routers
+
+    def entrances_of(self, datapaths: Iterable[str]) -> list[Address]:
+        """The addresses that the routers of some datapaths' tenants have on the switches that lead to physical networks."""
+        addresses: list[Address] = []
+        for port in self.ports_on(self.tenant_of(datapaths) - self._provider_switches):
+            peer = self.ports.get(port.options.get("peer", ""))
+            if peer is not None and peer.datapath in self._provider_switches:
+                addresses += (address for entry in port.mac for address in parse_entry(entry)[1])
+        return addresses
+
+    def sources_for(self, address: Address, tenant: set[str]) -> list[Address]:
+        """The source addresses with which packets from an address may leave a tenant: those of its NAT rules, or else its own."""
+        rules = rows_of(self._northbound, nb.NAT)
+        routers = rows_of(self._northbound, nb.LogicalRouter).values()
+        own_rules = [rules[uuid] for router in routers if self._datapath_of(router) in tenant for uuid in router.nat]
+        sources = []
+        for rule in own_rules:
+            with suppress(ValueError):
+                if rule.type != "dnat" and address in ip_interface(rule.logical_ip).network:
+                    sources.append(ip_address(rule.external_ip))
+        return sources or [address]
 
     def gateways_of(self, datapaths: Iterable[str]) -> list[str]:
         """The UUIDs of the chassis that serve, or stand by for, the gateway ports of some datapaths."""

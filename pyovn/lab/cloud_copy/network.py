@@ -224,8 +224,24 @@ class CloudCopy(Network):
                 # A port that has no machine in the cloud has none here either.
                 with suppress(Mistake):
                     self._machine_of(port.logical_port)
-            if address.is_global and not layout.is_known(address):
+            reached = routers | {port.datapath for port in ports}
+            if reached and not reached & tenant:
+                self._assume_route(address, layout.entrances_of(reached))
+            if layout.is_known(address):
+                continue
+            if address.is_global:
                 self._physical_networks.add_to_internet(address)
+            if vm is not None:
+                self._assume_routes_back(layout, tenant, [own for own in vm.addresses if own.version == address.version])
+
+    def _assume_routes_back(self, layout: Layout, tenant: set[str], senders: Iterable[Address]) -> None:
+        for sender in senders:
+            for source in layout.sources_for(sender, tenant):
+                self._assume_route(source, layout.entrances_of(tenant))
+
+    def _assume_route(self, address: Address, next_hops: Sequence[Address]) -> None:
+        if via := self._physical_networks.assume_route(address, next_hops):
+            self._notes.append(f"the copy assumes that the physical router routes {address} via {via}; --outside can state its routes")
 
     def _datapaths_of(self, layout: Layout, port: str, switch: LabSwitch) -> set[str]:
         """The datapaths of a port's switch, and of the routers that are its gateways."""

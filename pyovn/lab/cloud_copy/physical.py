@@ -23,6 +23,7 @@ class PhysicalNetworks:
     def __init__(self, network: Network, outside: Outside) -> None:
         self._network = network
         self._outside = outside
+        self._assumed_routes: dict[Address, Address] = {}
 
     def lan(self, physical_network: str) -> Lan:
         """The segment of a physical network. Networks that are bridged to each other share one."""
@@ -71,10 +72,34 @@ class PhysicalNetworks:
         if INTERNET_NAME in self._network.machines:
             self._network.machines[INTERNET_NAME].guests["eth0"].stack.routing.local.add(address)
 
+    def assume_route(self, address: Address, next_hops: Sequence[Address]) -> Address | None:
+        """Route an address to one of the cloud's routers, unless the model knows better. Returns the next hop of a new route.
+
+        The databases do not show the routes of physical routers, so `pyovn why` makes the same assumption.
+        """
+        if self._interface_towards(address) is not None:
+            return None
+        for number, router in enumerate(self._outside.router, 1):
+            subnets = [ip_interface(interface.address).network for interface in router.interfaces]
+            via = next((hop for hop in next_hops if hop.version == address.version and any(hop in each for each in subnets)), None)
+            is_routed = any(route.prefix != "default" and address in ip_interface(route.prefix).network for route in router.routes)
+            if via is None or router.complete or is_routed or self._assumed_routes.get(address) == via:
+                continue
+            self._assumed_routes[address] = via
+            prefix = f"{address}/{address.max_prefixlen}"
+            self._run(self._name_of(router, number), f"ip route replace {prefix} via {via}")
+            self._run(INTERNET_NAME, f"ip route replace {prefix} via {_on_internet(number)[address.version]}")
+            return via
+        return None
+
+    def _name_of(self, router: Router, number: int) -> str:
+        is_taken = self._network.has(router.name) and router.name not in self._network.machines
+        if is_name(router.name) and not is_taken and router.name != INTERNET_NAME:
+            return router.name
+        return OUTSIDE if number == 1 else f"{OUTSIDE}{number}"
+
     def _add_router(self, router: Router, number: int) -> None:
-        name = router.name
-        if not is_name(name) or self._network.has(name):
-            name = OUTSIDE if number == 1 else f"{OUTSIDE}{number}"
+        name = self._name_of(router, number)
         self._network.machine(name)
         self._run(name, f"sysctl -w {FORWARDING}")
         segments = dict.fromkeys((interface.network, interface.vlan) for interface in router.interfaces)
@@ -83,10 +108,9 @@ class PhysicalNetworks:
             mac = next((interface.mac for interface in interfaces if interface.mac), "")
             self._add_device(name, segment, [interface.address for interface in interfaces], mac)
 
-        internet = [ip_address(address) for address in INTERNET.addresses]
-        own = {address.version: address + number for address in internet}
+        own = _on_internet(number)
         self._add_device(name, (INTERNET_NAME, 0), [f"{address}/{USUAL_LENGTH[version]}" for version, address in own.items()])
-        for address in internet:
+        for address in INTERNET.addresses:
             self._run(name, f"ip route replace default via {address}")
         for route in router.routes:
             self._run(name, f"ip route replace {route.prefix} via {route.via}")
@@ -126,3 +150,8 @@ class PhysicalNetworks:
     def _run(self, name: str, line: str) -> None:
         """Run a command of the model's translation. One that fails, such as a route without a reachable next hop, has no effect."""
         self._network.machines[name].shell.run(line)
+
+
+def _on_internet(number: int) -> dict[int, Address]:
+    """The addresses that a physical router has towards the internet, by IP version."""
+    return {address.version: address + number for address in map(ip_address, INTERNET.addresses)}

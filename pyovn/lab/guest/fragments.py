@@ -51,4 +51,5 @@ class Fragments:
         if payload is None:
             return None
         del self.incomplete[key]
-        return packet._replace(payload=payload, part=None)
+        largest = max(map(len, datagram.parts.values()))
+        return packet._replace(payload=payload, part=None, fragment_size=largest)

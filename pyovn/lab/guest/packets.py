@@ -42,6 +42,8 @@ class Packet(NamedTuple):
     part: Part | None = None
     whole: bool = True
     """IPv4's "don't fragment" bit."""
+    fragment_size: int = 0
+    """The longest payload among the fragments of a reassembled packet. A router keeps to it, because the sender knows the path's MTU."""
 
 
 class TooLong(Exception):
@@ -100,11 +102,13 @@ def build(packet: Packet, mtu: int, *, must_fit: bool = False) -> list[bytes]:
     """Encode a packet, and fragment it if it exceeds the MTU. With `must_fit`, raises `TooLong` instead of fragmenting."""
     version = packet.dst.version
     room = mtu - HEADER[version]
-    if len(packet.payload) <= room:
+    if len(packet.payload) <= room and not packet.fragment_size:
         return [_build4(packet) if version == 4 else _build6(packet)]
     if must_fit:
         raise TooLong(mtu)
     step = (room if version == 4 else room - _FRAGMENT.size) & ~7
+    if packet.fragment_size >= 8:
+        step = min(step, packet.fragment_size & ~7)
     ends = [min(at + step, len(packet.payload)) for at in range(0, len(packet.payload), step)]
     pieces = [(at, packet.payload[at:end], end < len(packet.payload)) for at, end in zip([0, *ends], ends, strict=False)]
     make = _build4 if version == 4 else _build6

@@ -332,4 +332,4 @@ class Stack:
 
 def _bytes(packet: Packet) -> bytes:
     """Encode a packet without fragmenting it."""
-    return build(packet, 1 << 16)[0]
+    return build(packet._replace(fragment_size=0), 1 << 16)[0]
