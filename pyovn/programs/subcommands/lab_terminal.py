@@ -11,7 +11,13 @@ import sys
 from collections.abc import Iterable
 
 from pyovn.core import failure
-from pyovn.lab.page.report import harmless
+
+
+def _harmless(text: str) -> str:
+    # Import here, because `pyovn lab --at` does not load the lab unless it must.
+    from pyovn.lab.page.report import harmless
+
+    return harmless(text)
 
 
 def prepare() -> None:
@@ -34,7 +40,8 @@ def has_color() -> bool:
 def progress(text: str = "") -> None:
     """Replace the progress line on the terminal, or remove it if `text` is empty."""
     if sys.stderr.isatty():
-        sys.stderr.write(f"\r\x1b[K{harmless(text)[:70]}" + (" ..." if text else ""))
+        shown = f"{_harmless(text)[:70]} ..." if text else ""
+        sys.stderr.write(f"\r\x1b[K{shown}")
         sys.stderr.flush()
 
 
@@ -48,7 +55,7 @@ def say(text: str) -> None:
 def refuse(text: str, status: int = 2) -> int:
     """Print an error; returns the exit status."""
     progress()
-    sys.stderr.write(f"pyovn lab: {harmless(text)}\n")
+    sys.stderr.write(f"pyovn lab: {_harmless(text)}\n")
     return status
 
 
@@ -59,7 +66,7 @@ def agrees(commands: Iterable[tuple[str, str]], hosts: Iterable[str], *, uses_ow
         f"Before them, the daemons {'of pyovn' if uses_own else 'found on PATH'} start there. The namespaces are not connected to this "
         f"machine's network,\nand are removed at the end. {also}\n"
     )
-    sys.stderr.write(harmless(text))
+    sys.stderr.write(_harmless(text))
     if not sys.stdin.isatty():
         refuse("cannot ask for confirmation; --yes starts without asking")
         return False
