@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
-from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -15,6 +14,7 @@ if TYPE_CHECKING:
     from pyovn.lab.real.lab_sockets import Sockets
 
 MARKER = "ovn(topology): the network that the fixture `ovn` builds, as the text or path of a topology file"
+_NETWORK: pytest.StashKey[Network] = pytest.StashKey()
 
 
 class _AsInstalled:
@@ -37,8 +37,21 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", MARKER)
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    """Add the lab's last transactions and warnings to the report of a failed test."""
+    report = (yield).get_result()
+    network = item.stash.get(_NETWORK, None)
+    if network is None or not report.failed:
+        return
+    from pyovn.lab.recent import recent_transactions, recent_warnings
+
+    sections = {"Last northbound transactions": recent_transactions(network), "Last warnings of the daemons": recent_warnings(network)}
+    report.sections += [(title, text) for title, text in sections.items() if text]
+
+
 @pytest.fixture
-def ovn(request: pytest.FixtureRequest) -> Network:
+def ovn(request: pytest.FixtureRequest) -> Iterator[Network]:
     """A simulated network. By default it has two hosts, `node1` and `node2`, and no logical switches. `@pytest.mark.ovn(TOPOLOGY)`
     selects another topology.
     """
@@ -46,15 +59,17 @@ def ovn(request: pytest.FixtureRequest) -> Network:
     from pyovn.lab import load
 
     marker = request.node.get_closest_marker("ovn")
-    return load(*marker.args) if marker else load("hosts = 2")
+    network = load(*marker.args) if marker else load("hosts = 2")
+    request.node.stash[_NETWORK] = network
+    yield network
+    # pytest keeps its items until the end of the session.
+    del request.node.stash[_NETWORK]
 
 
 @pytest.fixture
-def ovn_sockets(ovn: Network, tmp_path: Path) -> Iterator[Sockets]:
-    """Unix sockets through which programs and libraries outside the lab reach the databases of the `ovn` fixture. While a client is
+def ovn_sockets(ovn: Network) -> Iterator[Sockets]:
+    """Unix sockets through which programs and libraries outside the lab reach the daemons of the `ovn` fixture. While a client is
     connected, simulated time passes as fast as real time.
     """
-    from pyovn.lab.real.lab_sockets import serving
-
-    with serving(ovn, tmp_path) as sockets:
+    with ovn.sockets() as sockets:
         yield sockets

@@ -67,6 +67,8 @@ USES_OF_THE_SYSTEM = {
     "pyovn/ovsdb/manual.py": "reads the package's own docstrings",
     "pyovn/diagnostics/picture/style.py": "reads the package's own style sheet",
 }
+DOORS_TO_THE_SYSTEM = {"pyovn/lab/network.py": "pyovn.lab.real.lab_sockets."}
+"""The one module that uses the operating system and that a simulation may import, for `Network.sockets`."""
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
 
 
@@ -139,6 +141,8 @@ def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
     if name_of(path) == "pyovn/lab/__main__.py":
         here = "programs"  # `python -m pyovn.lab` is a command, and nothing imports it.
     for module in imports(tree):
+        if module.startswith(DOORS_TO_THE_SYSTEM.get(name_of(path), ())):
+            continue
         if module.split(".")[0] in RUNTIME_ONLY and not is_within(name_of(path), ON_THE_SYSTEM):
             yield f"imports {module}, which only the directories in ON_THE_SYSTEM may import"
         is_machine = here != "programs" and not is_within(name_of(path), (*AROUND_THE_MACHINES, "forwards/"))

@@ -45,6 +45,8 @@ class Databases(LabDaemon[DatabaseServer]):
         self.world = host.world
         self.watchers: list[Callable[[Committed], None]] = []
         """Callbacks for each commit. They are not called for a database that was added after the server started."""
+        self.sockets: dict[str, list[str]] = {}
+        """The names of the databases that upstream serves at each of this server's sockets."""
         for module in modules:
             self.add(module)
 
@@ -69,6 +71,7 @@ class Databases(LabDaemon[DatabaseServer]):
         if file in self.words:
             return
         create_file(stored_world(self.host), file, schema_of(module))
+        self.sockets.setdefault(socket, []).append(module.SCHEMA)
         remotes = f"punix:{socket}", f"db:{module.SCHEMA},{column}"
         self.words += [file, *(f"--remote={remote}" for remote in remotes)]
         if self.running:
@@ -76,6 +79,7 @@ class Databases(LabDaemon[DatabaseServer]):
             for remote in remotes:
                 self.machine.add_remote(remote)
             self.ring()
+            self.world.announce_sockets()
 
     def named(self, name: str) -> Database:
         """The database with this schema name. After changing it directly, call `ring()`, so that the server notifies its clients."""

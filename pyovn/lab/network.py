@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from pyovn.lab.central import Central
 from pyovn.lab.cloud import Cloud
@@ -24,6 +25,9 @@ from pyovn.lab.world import World
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import sb
+
+if TYPE_CHECKING:
+    from pyovn.lab.real.lab_sockets import Sockets
 
 T = TypeVar("T", bound=Table)
 TUTORIALS = Path(__file__).with_name("tutorials")
@@ -191,6 +195,16 @@ class Network(Cloud):
             databases = [served.database for each in self.nodes[self.hosts()[0]].servers for served in each.server.databases.values()]
             found = (database.tables[table.__table__] for database in databases if table.__table__ in database.tables)
             return [row for data in found for row in data.rows.values() if isinstance(row, table)]
+
+    def sockets(self, directory: str | Path | None = None, *, tcp: bool = False) -> AbstractContextManager[Sockets]:
+        """A context manager that opens real sockets, through which any program reaches the databases, bridges and daemons.
+
+        `directory` must be new or empty, and is a temporary one by default. With `tcp`, the databases also listen on free ports of the
+        loopback address. While a client is connected, simulated time passes as fast as real time.
+        """
+        from pyovn.lab.real.lab_sockets import open_sockets
+
+        return open_sockets(self, directory, tcp=tcp)
 
     def share_databases(self, host: str) -> None:
         """Make the central node's databases available on `host` as if they were local."""

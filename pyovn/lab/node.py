@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -16,6 +17,7 @@ from pyovn.core.remote import Remote, RemoteError, parse_remote
 from pyovn.core.transport import StreamUser
 from pyovn.lab.central import Central
 from pyovn.lab.daemons.bridge_session import BridgeSession
+from pyovn.lab.daemons.log_file import KEPT_WARNINGS, Warned
 from pyovn.lab.daemons.ovn_controller import OvnController
 from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
 from pyovn.lab.daemons.process import LabDaemon, LabLoop
@@ -55,6 +57,10 @@ class Node(Machine):
         self.disk = Disk()
         """The disk that holds the host's database files."""
         self.new_uuid = uuid_source(f"{name} {self.world.seed}")
+        self.warnings: deque[Warned] = deque(maxlen=KEPT_WARNINGS)
+        """The latest warnings and errors in the logs of the host's daemons."""
+        self.started: list[LabDaemon[Any]] = []
+        """Every daemon that has run on this host, in the order of their first starts."""
         self.databases = Databases(self, vswitch)
         self.ovn_controller = OvnController(self, self.databases)
         self.vswitchd = Vswitchd(self, self.devices, underlay, self.address, self.ovn_controller.ring)

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from hashlib import blake2b
 from itertools import count
@@ -54,9 +55,19 @@ class World:
         self.now = start
         self.seed = seed
         """The seed for random decisions, such as which frames a cable loses."""
+        self.lock: AbstractContextManager[object] = nullcontext()
+        """Held while time advances. It becomes the network's lock when another thread begins to serve real sockets."""
+        self.socket_watchers: list[Callable[[], None]] = []
+        """Callbacks for `announce_sockets`."""
         self._order = count()
         self._events: list[tuple[float, int, Callable[[], None]]] = []
         self._residents: dict[int, Resident] = {}
+
+    def announce_sockets(self) -> None:
+        """Report that a daemon, a database or a bridge has come or gone, or that a host has changed its zone."""
+        with self.lock:
+            for watcher in self.socket_watchers:
+                watcher()
 
     def at(self, when: float, act: Callable[[], None]) -> None:
         """Call `act` at the absolute time `when` (seconds), or now if that has passed."""
@@ -107,10 +118,15 @@ class World:
 
     def run(self, seconds: float) -> None:
         """Advance simulated time by `seconds`, running all events on the way."""
-        self.run_until(lambda: False, self.now + seconds)
+        with self.lock:
+            self._run_until(lambda: False, self.now + seconds)
 
     def run_until(self, condition: Callable[[], bool], end: float) -> bool:
         """Run until `condition` holds or until the absolute time `end`; returns whether it holds."""
+        with self.lock:
+            return self._run_until(condition, end)
+
+    def _run_until(self, condition: Callable[[], bool], end: float) -> bool:
         steps = 0
         while not condition():
             if not self._events or self._events[0][0] > end:

@@ -22,6 +22,7 @@ PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
 LAB = (
     "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
     "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
+    "pyovn.lab.real.lab_sockets:Zone",
 )  # fmt: skip
 """The classes of objects that `pyovn.lab` and the pytest fixtures return, which are promised too."""
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)

@@ -9,7 +9,7 @@ RUN_WHOLE = {
     "docs/guides/diagnose.md": "tests/docs/test_network_guides.py",
     "docs/guides/dhcp-dns.md": "tests/integration/test_guides.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
-    "docs/guides/testing.md": "tests/lab/test_docs.py",
+    "docs/guides/testing.md": "tests/lab/test_testing_guide.py",
     "docs/guides/clusters.md": "tests/integration/test_clusters_page.py",
     "docs/guides/firewall.md": "tests/integration/test_guides.py",
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",

@@ -1,10 +1,8 @@
-"""The examples of the lab's tutorial, its reference and docs/guides/testing.md, run as a reader would."""
+"""The examples of the lab's tutorial, docs/tutorials/lab.md, and of its reference, run as a reader would."""
 
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -20,24 +18,7 @@ from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.docs.pages import blocks
 from tests.lab.copies import copy_of
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
-LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
-
-
-@pytest.mark.long
-def test_pytest_examples_of_the_testing_guide_pass(tmp_path):
-    files = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL))
-    assert set(files) == {"tenants.py", "test_tenants.py", "test_network.py", "own_hosts.py"}
-    for name, text in files.items():
-        (tmp_path / name).write_text(text)
-    done = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True, timeout=300)
-    assert (done.returncode, "4 passed" in done.stdout) == (0, True), done.stdout
-
-
-def test_example_with_hand_built_hosts_runs(capsys):
-    (code,) = blocks("docs/guides/testing.md", "Building hosts and physical networks yourself", language="python")
-    exec(code, {})
-    assert "3 packets transmitted, 3 received, 0% packet loss" in capsys.readouterr().out
+LAB = (Path(__file__).resolve().parents[2] / "docs/reference/lab.md").read_text()
 
 
 def block(begin, fence="```"):

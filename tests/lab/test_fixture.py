@@ -12,7 +12,7 @@ from ovsdbapp.backend.ovs_idl import connection
 from ovsdbapp.schema.ovn_northbound.impl_idl import OvnNbApiIdlImpl
 
 from pyovn.lab.ping import Options
-from pyovn.lab.real.lab_sockets import LabSockets
+from pyovn.lab.real.lab_relay import Relay
 from tests.waiting import PATIENCE_S, eventually
 
 
@@ -65,7 +65,7 @@ def test_background_ping_runs_as_simulated_time_passes(ovn):
 
 
 def test_lab_sockets_can_be_stopped_after_their_thread_has_ended(ovn):
-    sockets = LabSockets(ovn, {})
+    sockets = Relay(ovn.world, ovn.lock)
     thread = threading.Thread(target=sockets.run)
     thread.start()
     sockets.stop()
@@ -73,3 +73,4 @@ def test_lab_sockets_can_be_stopped_after_their_thread_has_ended(ovn):
     assert not thread.is_alive()
     # The thread can also end in the middle of the first call.
     sockets.stop()
+    sockets.close()

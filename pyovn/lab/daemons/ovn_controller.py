@@ -19,12 +19,22 @@ class OvnController(LabDaemon[Controller]):
         super().__init__(host, "ovn-controller", ovn_controller.setup, ovn_controller.OPTIONS)
         self._databases = databases
         self._is_held = True
+        self.remote = ""
+        """The host's `ovn-remote`."""
         databases.watchers.append(lambda committed: self._release())
+        databases.watchers.append(lambda committed: self._note_remote())
 
     def start(self) -> None:
         super().start()
+        self._note_remote()
         if self._is_held:
             self.freeze()
+
+    def _note_remote(self) -> None:
+        remote = self.settings.get(HostIds.ovn_remote, "")
+        if remote != self.remote:
+            self.remote = remote
+            self.host.world.announce_sockets()
 
     def _release(self) -> None:
         if self._is_held and any(key.startswith(HostIds.ovn_remote) and "probe" not in key for key in self.settings):

@@ -8,6 +8,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from pyovn.daemons import ovs_vswitchd
+from pyovn.lab.daemons.log_file import ACTIVE_LOG
 from pyovn.lab.daemons.process import Host, LabDaemon, LabProcess
 from pyovn.lab.devices import Devices
 from pyovn.lab.guest.guest import Guest
@@ -82,6 +83,12 @@ class Vswitchd(LabDaemon[Switch]):
         """Whether a bridge accepts OpenFlow sessions."""
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
+    def bridges(self) -> list[str]:
+        """The bridges that accept OpenFlow sessions."""
+        if not self.running:
+            return []
+        return [name for name in self.switch.applied.bridges if self.has_bridge(name)]
+
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel, process: object) -> None:
         """Serve a new OpenFlow session of ovn-controller, and close those of its earlier processes. `end` is ovs-vswitchd's end of the
         session, and `channel` wraps it.
@@ -101,7 +108,11 @@ class Vswitchd(LabDaemon[Switch]):
     def receive(self, port: str | None, data: Any) -> None:
         """Pass a frame, a device event or a datagram to ovs-vswitchd. Frames and datagrams are dropped while the process is frozen."""
         if self.running and not (self.process.loop.is_frozen and isinstance(data, bytes | Datagram)):
-            self.switch.receive(port, data, self.world.now)
+            token = ACTIVE_LOG.set(self.process.loop.log)
+            try:
+                self.switch.receive(port, data, self.world.now)
+            finally:
+                ACTIVE_LOG.reset(token)
             self.process.loop.ring()
 
     def turn(self, now: float) -> bool:
@@ -134,8 +145,10 @@ class Vswitchd(LabDaemon[Switch]):
                 self._give_back(effect.interface)
             elif isinstance(effect, OpenBridge):
                 self._wake_agent()
+                self.world.announce_sockets()
             elif isinstance(effect, CloseBridge):
                 self._end_sessions(effect.bridge)
+                self.world.announce_sockets()
 
     def _transmit(self, interface: str, frame: bytes) -> None:
         for tap in self.taps:

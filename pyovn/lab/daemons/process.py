@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from posixpath import basename
 from types import ModuleType
@@ -17,6 +18,7 @@ from pyovn.core.stopwatch import Stopwatch
 from pyovn.core.tls_settings import Identity
 from pyovn.core.transport import ByteStream, StreamUser
 from pyovn.daemons.process import DaemonProcess, SwitchSession
+from pyovn.lab.daemons.log_file import ACTIVE_LOG, LogFile, Warned
 from pyovn.lab.daemons.streams import LabListener, LabStream
 from pyovn.lab.disk import Disk
 from pyovn.lab.files import FileError
@@ -37,6 +39,8 @@ class Host(Protocol):
     disk: Disk
     shell: Shell
     new_uuid: Callable[[], str]
+    warnings: deque[Warned]
+    started: list[LabDaemon[Any]]
 
     def wall_ms(self) -> int:
         """The host's time of day in milliseconds."""
@@ -62,8 +66,9 @@ class LabLoop:
     rundir = ovs_paths({}).rundir
     default_port = OVSDB_PORT
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Host, log: LogFile) -> None:
         self.loop, self.tls = self, Identity()
+        self.log = log
         self.streams: dict[LabStream, None] = {}
         self.listeners: dict[str | int, LabListener] = {}
         """The listening sockets, keyed by TCP port or by the base name of the socket file."""
@@ -120,6 +125,13 @@ class LabLoop:
         """Run one event loop iteration: first the posted calls, then each task once."""
         if self.is_frozen:
             return
+        token = ACTIVE_LOG.set(self.log)
+        try:
+            self._iterate(now)
+        finally:
+            ACTIVE_LOG.reset(token)
+
+    def _iterate(self, now: float) -> None:
         if self._posted:
             posted, self._posted = self._posted, []
             for call in posted:
@@ -142,8 +154,11 @@ class LabProcess(DaemonProcess):
     loop: LabLoop
     pid = 0
 
-    def __init__(self, host: Host, name: str, options: Options) -> None:
-        super().__init__(name, options, {}, LabLoop(host), stored_world(host))
+    def __init__(self, host: Host, name: str, options: Options, log_path: str) -> None:
+        log = LogFile(host.shell.files, log_path, host.wall_ms, host.warnings)
+        super().__init__(name, options, {}, LabLoop(host, log), stored_world(host))
+        self.outer_listeners: dict[object, LabListener] = {}
+        """The listeners for clients outside the lab, each made when its first client connects."""
         self.hostname, self.is_alive = host.name, True
         self.replicas: list[Replica] = []
         self._host = host
@@ -198,6 +213,7 @@ class LabProcess(DaemonProcess):
         """End the process as SIGKILL does, or `abruptly` as a power cut does."""
         self.is_alive = False
         self.loop.end(abruptly=abruptly)
+        self._host.world.announce_sockets()
 
 
 class LabDaemon(Generic[M]):
@@ -213,6 +229,7 @@ class LabDaemon(Generic[M]):
         self._setup, self._known = setup, known
         self.make_replica: Callable[..., Replica] = Replica
         """Creates the database replicas of the next process."""
+        self.log_path = f"/var/log/{'ovn' if name.startswith('ovn-') else 'openvswitch'}/{name}.log"
 
     @property
     def running(self) -> bool:
@@ -220,10 +237,19 @@ class LabDaemon(Generic[M]):
 
     def start(self) -> None:
         """Start the daemon, unless it is running."""
-        if not self.running:
-            self.process = LabProcess(self.host, self.name, parse_options(self.words, self._known))
+        if self.running:
+            return
+        with self.host.world.lock:
+            self.process = LabProcess(self.host, self.name, parse_options(self.words, self._known), self.log_path)
             self.process.make_replica = self.make_replica
-            self.machine: M = self._setup(self.process)
+            token = ACTIVE_LOG.set(self.process.loop.log)
+            try:
+                self.machine: M = self._setup(self.process)
+            finally:
+                ACTIVE_LOG.reset(token)
+            if self not in self.host.started:
+                self.host.started.append(self)
+            self.host.world.announce_sockets()
 
     def stop(self, *, abruptly: bool = False) -> None:
         """Kill the daemon, if it is running."""

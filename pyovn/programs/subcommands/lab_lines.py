@@ -1,0 +1,107 @@
+"""Reads the lines of a lab's prompt from a terminal, `-c` or the standard input, and prints their results. The lab may be in this process
+or in another one.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import Protocol
+
+from pyovn.cli.options import Options
+from pyovn.programs.subcommands.lab_terminal import say
+
+HISTORY = ".pyovn_history"
+EXIT = ("exit", "quit")
+
+
+class Result(Protocol):
+    """The output and exit status of a line."""
+
+    @property
+    def out(self) -> str: ...
+
+    @property
+    def err(self) -> str: ...
+
+    @property
+    def status(self) -> int: ...
+
+
+class LinePrompt(Protocol):
+    """The methods of `Prompt` that a reader of lines needs."""
+
+    def introduction(self) -> str: ...
+
+    def run(self, line: str) -> Result: ...
+
+    def complete(self, line: str) -> list[str]: ...
+
+
+def read_lines(prompt: LinePrompt, options: Options) -> int:
+    """Run the lines from -c or the standard input, or prompt for them on a terminal. Returns the last exit status."""
+    if "command" not in options and sys.stdin.isatty():
+        return _ask(prompt, options)
+    status = 0
+    for line in map(str.strip, options.all("command") or sys.stdin):
+        if line in EXIT:
+            break
+        if line and not line.startswith("#"):
+            status = run_line(prompt, line, options)
+    return status
+
+
+def run_line(prompt: LinePrompt, line: str, options: Options) -> int:
+    outcome = prompt.run(line)
+    if "json" in options:
+        say(json.dumps({"line": line, "status": outcome.status, "out": outcome.out, "err": outcome.err}) + "\n")
+    else:
+        say(outcome.out)
+        sys.stderr.write(outcome.err)
+    return outcome.status
+
+
+def _ask(prompt: LinePrompt, options: Options) -> int:
+    """Read lines from the terminal, with history and Tab, until the end of input or `exit`."""
+    history = Path.home() / HISTORY
+    _prepare(prompt, history)
+    sys.stdout.write(prompt.introduction())
+    while True:
+        try:
+            line = input("lab> ")
+            if line.strip() in EXIT:
+                break
+            run_line(prompt, line, options)
+        except KeyboardInterrupt:
+            sys.stdout.write("\n")
+        except EOFError:
+            sys.stdout.write("\n")
+            break
+    with suppress(ImportError, OSError):
+        import readline
+
+        readline.write_history_file(history)
+    return 0
+
+
+def _prepare(prompt: LinePrompt, history: Path) -> None:
+    """Set up line editing, where Python has it."""
+    try:
+        import readline
+    except ImportError:
+        return
+    with suppress(OSError):
+        readline.read_history_file(history)
+
+    words: list[str] = []
+
+    def complete(text: str, state: int) -> str | None:
+        if not state:
+            words[:] = prompt.complete(readline.get_line_buffer()[: readline.get_endidx()])
+        return words[state] + " " * (not words[state].endswith("=")) if state < len(words) else None
+
+    readline.set_completer(complete)
+    readline.set_completer_delims(" ")
+    readline.parse_and_bind("bind ^I rl_complete" if "libedit" in (readline.__doc__ or "") else "tab: complete")

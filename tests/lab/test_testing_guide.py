@@ -1,0 +1,77 @@
+"""The examples of docs/guides/testing.md, run from the page's own text."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.docs.pages import ROOT, blocks
+
+PAGE = "docs/guides/testing.md"
+FILES = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", (ROOT / PAGE).read_text(), re.MULTILINE | re.DOTALL))
+
+
+@pytest.fixture
+def shell(tmp_path):
+    """Runs a script in a directory that has the page's files, and returns its output."""
+    for name, text in FILES.items():
+        (tmp_path / name).write_text(text)
+    env = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+
+    def run(script):
+        done = subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=env, capture_output=True, text=True, timeout=300)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
+    return run
+
+
+def test_every_file_of_the_page_is_run_here():
+    assert set(FILES) == {"tenants.py", "test_tenants.py", "test_with_unittest.py", "test_network.py", "own_hosts.py", "own_daemons.py"}
+    assert len(blocks(PAGE)) == 3
+
+
+@pytest.mark.long
+def test_pytest_examples_pass(shell):
+    assert "4 passed" in shell("python -m pytest -q test_tenants.py test_network.py")
+
+
+@pytest.mark.long
+def test_unittest_example_passes(shell):
+    output = shell("python -m unittest test_with_unittest")
+    assert "Ran 1 test" in output
+    assert output.endswith("OK\n")
+
+
+@pytest.mark.long
+@pytest.mark.essential
+def test_shell_example_passes(shell):
+    (script,) = blocks(PAGE, "From a shell, or any other language")
+    output = shell(script)
+    assert "1 packets transmitted, 1 received" in output
+    assert "1 packets transmitted, 0 received" in output
+    assert 'name="no-ping", verdict=drop' in output
+
+
+@pytest.mark.long
+def test_ovn_central_runs_in_the_directories_that_the_variables_name(shell, tmp_path):
+    (script,) = blocks(PAGE, "Real daemons without root")
+    cleanup = "trap 'test $? = 0 || kill $(cat ovn-central.pid)' EXIT\n"
+    assert "ls_in_" in shell(cleanup + script)
+    assert {"ovnnb_db.db", "ovn-central.log"} <= set(os.listdir(tmp_path))
+
+
+@pytest.mark.long
+def test_fixture_of_ovsdbapp_starts_from_the_written_directory(shell):
+    (script,) = blocks(PAGE, "Suites that start their own daemons")
+    assert "name=red" in shell(f"{script}python own_daemons.py")
+
+
+def test_example_with_hand_built_hosts_runs(capsys):
+    exec(FILES["own_hosts.py"], {})
+    assert "3 packets transmitted, 3 received, 0% packet loss" in capsys.readouterr().out
