@@ -118,7 +118,10 @@ def test_sockets_hang_up_while_their_host_is_off(ovn, ovn_sockets):
         ovn.stop("node1")
         assert client.recv(4096) == b""
     assert call(ovn_sockets.northbound, "list_dbs") is None
+    control = ovn_sockets.directory / f"hosts/node1/ovn-northd.{os.getpid()}.ctl"
+    assert not control.exists()
     ovn.start("node1")
+    assert call(f"unix:{control}", "is-paused")["result"] == "false\n"
     assert names_in(ovn_sockets.northbound, "OVN_Northbound", "Logical_Switch") == {"red"}
 
 

@@ -258,12 +258,14 @@ def _controlled(node: Node) -> Iterator[tuple[str, LabDaemon[Any]]]:
 
 
 def _sockets_of(node: Node) -> Iterator[tuple[str, FindListener]]:
-    """The names of a node's sockets. Those of a stopped daemon stay, as after a crash, but a bridge's go with the bridge."""
+    """The names of a node's sockets. Those of databases stay while their server is stopped, so that TCP ports do not change."""
     for server in _database_servers(node):
         for name in server.sockets:
             yield name, partial(database_listener, server, name)
     for name, daemon in _controlled(node):
-        find = partial(_control_listener_of, node, name)
+        if not daemon.running:
+            continue
+        find = partial(control_listener, daemon)
         yield f"{name}.{os.getpid()}.ctl", find
         if name != daemon.name:
             yield f"{name}.ctl", find
@@ -271,11 +273,6 @@ def _sockets_of(node: Node) -> Iterator[tuple[str, FindListener]]:
         if "/" not in bridge and len(bridge.encode()) < MAX_BRIDGE_NAME:
             yield f"{bridge}.mgmt", partial(bridge_listener, node.vswitchd, bridge)
             yield f"{bridge}.snoop", partial(snoop_listener, node.vswitchd, bridge)
-
-
-def _control_listener_of(node: Node, name: str) -> LabListener | None:
-    """Look the daemon up for each connection, because a restart with other options replaces it."""
-    return control_listener(dict(_controlled(node))[name])
 
 
 def _central_of(node: Node, centrals: list[Node]) -> Node:
