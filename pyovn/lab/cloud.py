@@ -23,7 +23,7 @@ from pyovn.lab.guest.routing import EVERYWHERE
 from pyovn.lab.link import describe
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import OUTSIDE, check_name, device_name
-from pyovn.lab.site import LabSite
+from pyovn.lab.site import LabSite, locked
 from pyovn.lab.switches import DHCP_KEY, SUBNETS_KEY, LabSwitch, addresses_of, conflict, owners_of_port, rows_of, rows_with
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
@@ -68,11 +68,13 @@ class Cloud(LabSite):
     # Looking things up
 
     @property
+    @locked
     def switches(self) -> dict[str, LabSwitch]:
         """The logical switches by name."""
         return {row.name or row.uuid: self._switch_of(row) for row in rows_of(self.northbound(), nb.LogicalSwitch).values()}
 
     @property
+    @locked
     def routers(self) -> dict[str, str]:
         """For each logical router, the name of its preferred gateway host, or "" if it has none."""
         return {row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()}
@@ -95,6 +97,7 @@ class Cloud(LabSite):
         """The lab's name for the host that has this chassis name or host name."""
         return chassis
 
+    @locked
     def find_switch(self, switch: LabSwitch | str) -> LabSwitch:
         """Look up a switch by its name, its UUID or its cloud's name for it; a `LabSwitch` is accepted too."""
         name = switch if isinstance(switch, str) else switch.uuid or switch.name
@@ -109,6 +112,7 @@ class Cloud(LabSite):
             raise Mistake(f"there is no switch {shown}; the switches are {listed(self.switches) or 'none yet'}")
         return self._switch_of(rows[0])
 
+    @locked
     def find_port(self, name: str) -> nb.LogicalSwitchPort:
         """Look up a logical switch port by its name."""
         northbound = self.northbound()
@@ -117,6 +121,7 @@ class Cloud(LabSite):
         names = [port.name for port in rows_of(northbound, nb.LogicalSwitchPort).values() if port.type in VM_PORT_TYPES]
         raise Mistake(f"there is no port {name}; the ports are {listed(names) or 'none yet'}")
 
+    @locked
     def switch_with(self, port: str) -> LabSwitch:
         """The switch that has a port. If there is no such port, the result is a switch without a row."""
         northbound = self.northbound()
@@ -186,6 +191,7 @@ class Cloud(LabSite):
         machine = self.find(name)
         return machine.port or machine.address or name
 
+    @locked
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
         """Explain why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`.
         Returns "" if no reason is found.
@@ -234,6 +240,7 @@ class Cloud(LabSite):
 
     # Building
 
+    @locked
     def switch(self, name: str, *subnets: str, dhcp: bool = False) -> LabSwitch:
         """Add a logical switch. Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP."""
         self._check_new_name(name)
@@ -272,6 +279,7 @@ class Cloud(LabSite):
         if owner != name:
             raise conflict(address, owner, name)
 
+    @locked
     def vm(
         self,
         name: str,
@@ -447,6 +455,7 @@ class Cloud(LabSite):
         """The default gateway for the VMs in a subnet of a switch."""
         return switch.gateway_in(subnet)
 
+    @locked
     def router(self, name: str, *switches: LabSwitch | str, outside: str = "", gateway: str = "") -> None:
         """Add a router between switches.
 

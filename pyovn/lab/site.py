@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import shlex
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
+from functools import wraps
 from threading import RLock
+from typing import Concatenate, ParamSpec, TypeVar
 
 from pyovn.lab.link import Link
 from pyovn.lab.mistake import Failed
@@ -15,6 +17,21 @@ from pyovn.lab.underlay import UPLINK
 
 SOUTHBOUND_PORT = 6642
 SYNC_S = 10
+
+S = TypeVar("S", bound="LabSite")
+P = ParamSpec("P")
+R = TypeVar("R")
+
+
+def locked(method: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], R]:
+    """Hold the site's lock during a method that reads the databases, which the clients of its sockets change in another thread."""
+
+    @wraps(method)
+    def holding(self: S, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        with self.lock:
+            return method(self, *args, **kwargs)
+
+    return holding
 
 
 class LabSite(ABC):

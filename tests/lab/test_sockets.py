@@ -8,6 +8,7 @@ import socket
 import stat
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -136,6 +137,25 @@ def test_clients_that_vanish_or_send_nonsense_do_no_harm(ovn, ovn_sockets):
     assert call(ovn_sockets.northbound, "echo")["result"] == []
     eventually(lambda: len(ovn.nodes["node2"].switch.agent.sessions) == sessions and not ovn.nodes["node2"].vswitchd.snoopers)
     assert ovn.sync()
+
+
+def test_look_ups_see_no_half_of_a_concurrent_change(ovn, ovn_sockets, monkeypatch):
+    ovn.switch("red")
+    ovn.switch("green")
+    insert = {"op": "insert", "table": "Logical_Switch", "row": {"name": "blue"}}
+    client = threading.Thread(target=call, args=(ovn_sockets.northbound, "transact", "OVN_Northbound", insert))
+    switch_of = ovn._switch_of
+
+    def interrupted(row):
+        if client.ident is None:
+            client.start()
+            client.join(0.5)
+        return switch_of(row)
+
+    monkeypatch.setattr(ovn, "_switch_of", interrupted)
+    assert set(ovn.switches) == {"red", "green"}
+    client.join(PATIENCE_S)
+    assert set(ovn.switches) == {"red", "green", "blue"}
 
 
 def test_directory_is_private_and_is_cleared(ovn, tmp_path):
