@@ -6,7 +6,6 @@ import base64
 import json
 import os
 import shlex
-import signal
 import sys
 import traceback
 from collections.abc import Callable
@@ -24,6 +23,7 @@ from pyovn.lab.prompt import Prompt
 from pyovn.lab.real.lab_directory import LabDirectory
 from pyovn.lab.real.lab_relay import Client
 from pyovn.lab.real.lab_sockets import LabSockets
+from pyovn.lab.real.termination import Terminated, raise_on_termination
 from pyovn.lab.shell import Outcome
 from pyovn.lab.topology_file import Topology
 from pyovn.programs.subcommands.lab_lines import run_line
@@ -36,10 +36,6 @@ UNEXPECTED = 2
 
 Start = Callable[[Use], int]
 """Builds the network that the command line names, passes it to its argument, and returns the exit status."""
-
-
-class Terminated(BaseException):
-    """A signal has ended the lab. This is no `Exception`, so that it also interrupts a running line."""
 
 
 class PromptClient(Client):
@@ -163,14 +159,7 @@ def _detach(pipe: int, inherited: list[int], directory: Path) -> None:
 
 
 def _serve(start: Start, options: Options, on_ready: Callable[[Path], None]) -> int:
-    def terminate(number: int, frame: object) -> None:
-        signal.signal(number, signal.SIG_IGN)
-        raise Terminated
-
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        # Leave a signal alone that the caller ignores, as nohup does.
-        if signal.getsignal(number) is not signal.SIG_IGN:
-            signal.signal(number, terminate)
+    raise_on_termination()
     try:
         with closing(LabDirectory(options.last("serve", ""))) as directory:
             return start(partial(_offer, directory, on_ready))
