@@ -67,6 +67,12 @@ def test_each_remote_serves_only_its_own_database(ovn, tcp):
         assert call(sockets.northbound, "transact", "OVN_Southbound")["error"]["error"] == "unknown database"
 
 
+def test_southbound_remote_knows_the_sessions_of_the_hosts(ovn, ovn_sockets):
+    ovn.sync()
+    reply = call(ovn_sockets.southbound, "list_watched", "OVN_Southbound", "Chassis_Private", "name", "Logical_Flow")
+    assert reply["result"] == {"values": ["node1", "node2"], "complete": True}
+
+
 def test_usual_commands_reach_the_chosen_host(ovn, ovn_sockets):
     run(ovn_sockets, "", "ovn-nbctl", "--wait=hv", "ls-add", "red")
     assert list(ovn.switches) == ["red"]

@@ -19,6 +19,7 @@ from pyovn.lab.world import uuid_source
 from pyovn.openflow.connection import Connection, SnoopConnection
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.ovsdb.serving.served import Served
 from pyovn.ovsdb.serving.server import Server
 from pyovn.schemas import server as server_schema
 
@@ -32,20 +33,21 @@ def database_listener(daemon: Databases, socket: str) -> LabListener | None:
         return daemon.listeners.get(socket)
     if not all(name in daemon.server.databases for name in names):
         return None
-    databases = [daemon.named(name) for name in names]
-    # A conversion replaces the `Database`, which then needs a new server.
+    databases = [daemon.server.databases[name] for name in names]
+    # A conversion replaces the database, which then needs a new server.
     key = (socket, *map(id, databases))
     return _service(daemon.process, key, lambda: _server_of(databases, f"{daemon.host.name} {socket}"))
 
 
-def _server_of(databases: list[Database], seed: str) -> Server:
+def _server_of(databases: list[Served], seed: str) -> Server:
     """A second server for some databases of a central node, whose first server has all of them. It has its own `_Server` database and
     locks, like the separate server of a real cloud.
     """
     new_uuid = uuid_source(seed)
     server = Server(Database(schema_of(server_schema), tables_of(server_schema), new_uuid), new_uuid)
-    for database in databases:
-        server.add_database(database)
+    for served in databases:
+        server.add_database(served.database)
+        server.databases[served.name].sibling = served
     return server
 
 

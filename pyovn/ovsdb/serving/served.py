@@ -37,6 +37,8 @@ class Served:
     read_only: bool = False
     forward: Forward | None = None
     audience: Audience = field(default_factory=Audience)
+    sibling: Served | None = None
+    """The same database on another server of this process, whose clients `list_watched` reports too."""
 
 
 class ServerState:

@@ -23,7 +23,10 @@ def list_watched(served: Served, params: list[Any]) -> dict[str, Any]:
     _, table, column, second = params
     values: set[str] = set()
     is_complete = served.forward is None and not served.read_only
-    for watch, session in served.audience.sessions.items():
+    sessions = served.audience.sessions
+    if served.sibling is not None:
+        sessions = sessions | served.sibling.audience.sessions
+    for watch, session in sessions.items():
         tables = watch.view.tables
         if table not in tables:
             continue
