@@ -11,7 +11,6 @@ from typing import Any
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.ovsdb.row import Row
 from pyovn.schemas import sb
 
 
@@ -25,7 +24,7 @@ class HidingReplica(Replica):
         super().__init__(schema, remotes, **how)
         self._dormant = dormant
         self._dormant_count = len(dormant)
-        self._hidden: dict[str, Row] = {}
+        self._hidden: dict[str, sb.PortBinding | sb.HAChassisGroup] = {}
         self._groups_in_use: set[str] = set()
 
     def take_changes(self) -> list[Change]:
@@ -49,8 +48,8 @@ class HidingReplica(Replica):
             return False
         if change.old is not None and change.uuid not in self._hidden:
             return False
-        if change.new is None:
-            del self._hidden[change.uuid]
-        else:
+        if isinstance(change.new, sb.PortBinding | sb.HAChassisGroup):
             self._hidden[change.uuid] = change.new
+        else:
+            del self._hidden[change.uuid]
         return True

@@ -26,6 +26,7 @@ from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import device_name, is_name
 from pyovn.lab.network import Network
 from pyovn.lab.node import Node
+from pyovn.lab.site import locked
 from pyovn.lab.switches import LabSwitch, addresses_of, parse_entry, rows_of
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
@@ -137,6 +138,7 @@ class CloudCopy(Network):
     def names(self) -> list[str]:
         return list(dict.fromkeys([*super().names(), *self.dormant_hosts, *self._port_names.values()]))
 
+    @locked
     def has(self, name: str) -> bool:
         try:
             return super().has(name) or name in self.dormant_hosts or bool(self._port_named(name))
@@ -153,6 +155,7 @@ class CloudCopy(Network):
             raise Mistake(str(error)) from None
         return found.port.name if found and found.port and found.port.name in self._port_names else ""
 
+    @locked
     def find(self, name: str) -> Vm:
         if name in self.dormant_hosts:
             self.check_host(name)
@@ -160,6 +163,7 @@ class CloudCopy(Network):
             return self._machine_of(port)
         return super().find(name)
 
+    @locked
     def check_host(self, name: str) -> None:
         if name in self.dormant_hosts:
             self._start(hosts=[name])
@@ -184,6 +188,7 @@ class CloudCopy(Network):
         chassis = rows_of(self.southbound(), sb.Chassis).get(port.chassis or "")
         return self.host_of_chassis(chassis.name) if chassis else ""
 
+    @locked
     def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
         started = {vm.port for vm in self.vms.values()}
         ports = [port for port in self._layout().ports.values() if port.type == "" and port.chassis and port.logical_port not in started]
@@ -206,6 +211,7 @@ class CloudCopy(Network):
 
     # Starting on demand
 
+    @locked
     def prepare(self, sender: str, text: str) -> None:
         if self._is_starting:
             return

@@ -18,7 +18,7 @@ from pyovn.lab.shell.arguments import ToolError
 OPTIONS = (*COMMON, Option("pretty"), *(Option(name, "required", short) for name, short in zip(("target", "timeout", "format"), "tTf")))
 USAGE = "usage: {} [-t DAEMON] COMMAND [ARG...]\n`list-commands` lists the commands of a daemon.\n"
 OF_PROCESSES = ("vlog/", "coverage/", "memory/", "stopwatch/", "cluster/")
-NO_PROCESS = "simulated daemons have no logs, counters or clusters of their own"
+NO_PROCESS = "simulated daemons have no log levels, counters or clusters of their own"
 
 
 def appctl(run: NodeRun) -> int:
