@@ -56,4 +56,4 @@ def test_relay_does_not_read_its_source_while_it_owes_its_clients_updates():
     slow_down(server)
     wire.server.databases[NB].database.transact([Insert(nb.AddressSet, {"name": "a"})])
     wire.run()
-    assert [relay.take() for _ in iterations(server)] == [[Reading(False)], [], [Reading(True)]]
+    assert [relay.take() for _ in iterations(server)] == [[Reading(False)], [], [], [Reading(True)]]

@@ -17,13 +17,14 @@ from ipaddress import ip_address
 from itertools import product
 from random import Random
 
+from pyovn.cli.copies import scratch
 from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.invocation import NO, YES
 from pyovn.cli.why.replies import answer_to
 from pyovn.cli.zones import Zones
 from pyovn.diagnostics.network.outside_model import DEFAULTS
 from pyovn.diagnostics.policy.expectations import OK, check, parse_expectations
-from pyovn.diagnostics.zones.catalog import LoadedSource
+from pyovn.diagnostics.zones.source import LoadedSource
 from pyovn.logical.tables import Table
 from pyovn.ovsdb.client.local import Local
 from pyovn.packet.flow import ICMP
@@ -132,7 +133,7 @@ class AllZones:
         for host, module in product(centrals, (nb, sb)):
             database = lab.nodes[host].reach(f"unix:/var/run/ovn/ovn{module.__name__[-2:]}_db.sock", module.SCHEMA).named(module.SCHEMA)
             with closing(Local(database)) as store:
-                sources.append(LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, store.take_changes()))
+                sources.append(LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, scratch(module, store.take_changes())))
         self._zones = Zones(sources, print, lambda text: None)
 
     @cached_property
