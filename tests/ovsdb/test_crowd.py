@@ -1,6 +1,6 @@
 """A server with many clients: they share encodings, no iteration is long, and probes are answered while clients wait."""
 
-from itertools import count
+from itertools import count, pairwise
 from random import Random
 
 import pytest
@@ -177,6 +177,23 @@ def test_old_versions_of_a_large_value_take_bounded_memory(monkeypatch, change, 
     assert len(commits) < 15
 
 
+@pytest.mark.parametrize("size", [1, 40])
+@pytest.mark.parametrize("column", ["addresses", "external_ids"])
+def test_long_elements_that_mutations_replace_take_bounded_memory(monkeypatch, column, size):
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MIN_BYTES", 200_000)
+    writer, _ = crowd(1, remembers=True)
+    only_row = {"table": "Address_Set", "where": []}
+    others = {"addresses": ["set", NAMES[:size]], "external_ids": ["map", [[name, "x"] for name in NAMES[:size]]]}
+    writer.call("transact", NB, {"op": "update", "row": others, **only_row})
+    texts = [f"z{number}" * 20_000 for number in range(40)]
+    values = texts if column == "addresses" else [["map", [["z", text]]] for text in texts]
+    for old, new in pairwise(values):
+        mutations = [[column, "delete", old], [column, "insert", new]]
+        assert writer.call("transact", NB, {"op": "mutate", "mutations": mutations, **only_row}) == [{"count": 1}]
+    commits = writer.server.databases[NB].history.commits
+    assert deep_size([change.old for commit in commits for change in commit.changes]) < 400_000
+
+
 def test_history_of_a_large_database_may_be_larger(monkeypatch):
     monkeypatch.setattr("pyovn.ovsdb.engine.history.MIN_BYTES", 4000)
     kept = []
@@ -326,3 +343,11 @@ def test_change_of_conditions_sends_only_the_selected_events(left_out, sent):
     client.call("monitor_cond_change", "m", "m", {"Address_Set": [{"where": [["name", "==", "2"]]}]})
     ((_, (_, tables)),) = client.updates()
     assert sorted(event for update in tables["Address_Set"].values() for event in update) == sent
+
+
+def test_change_of_conditions_cannot_change_the_columns():
+    _, (client, _) = crowd(2)
+    client.call("monitor_cond", NB, "m", {"Address_Set": [{}]})
+    client.send(Request("monitor_cond_change", ["m", "m", {"Address_Set": [{"columns": ["name"], "where": []}]}], 7))
+    deliver(client.server, client)
+    assert client.heard[-1].error["details"] == "changing columns is unsupported"

@@ -13,10 +13,13 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from itertools import compress
+from operator import is_not
 from sys import getsizeof
 from typing import Any
 
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.difference import set_changes
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.row import columns_of
 
@@ -151,29 +154,31 @@ def _is_large(value: Any) -> bool:
     if isinstance(value, str):
         return len(value) >= LARGE_TEXT
     if isinstance(value, tuple):
-        return len(value) >= LARGE_SET
+        return len(value) >= LARGE_SET or any(map(_is_large, value))
     if isinstance(value, dict):
-        return len(value) >= LARGE_SET or any(_is_large(item) for item in value.values())
+        return len(value) >= LARGE_SET or any(map(_is_large, value)) or any(map(_is_large, value.values()))
     return False
 
 
 def _own_bytes(before: Any, after: Any) -> int:
-    """The size of a large value, without the elements that it shares with its successor.
-
-    A mutation keeps the objects of all other elements, whereas an update replaces all. So one element stands for all of a large value.
-    """
+    """The size of a large value, without the elements that it shares with its successor."""
     size = getsizeof(before)
     if isinstance(before, tuple):
-        element = before[len(before) // 2]
-        if not _has_object(after or (), element):
-            size += len(before) * getsizeof(element)
-    elif isinstance(before, dict) and len(before) < LARGE_SET:
-        size += sum(getsizeof(item) for item in before.values())
+        size += sum(map(getsizeof, _own_elements(before, after or ())))
     elif isinstance(before, dict):
-        key = next(iter(before))
-        if after is None or after.get(key) is not before[key]:
-            size += len(before) * (getsizeof(key) + getsizeof(before[key]))
+        successors = after or {}
+        is_replaced = list(map(is_not, before.values(), map(successors.get, before)))
+        size += sum(map(getsizeof, compress(before, is_replaced)))
+        size += sum(map(getsizeof, compress(before.values(), is_replaced)))
     return size
+
+
+def _own_elements(before: tuple[Any, ...], after: tuple[Any, ...]) -> Iterable[Any]:
+    """The elements of a set that its successor lacks. A mutation keeps the objects of the other elements, and an update keeps none."""
+    if not _has_object(after, before[len(before) // 2]):
+        return before
+    removed, _ = set_changes(before, after)
+    return removed
 
 
 def _has_object(elements: tuple[Any, ...], element: Any) -> bool:

@@ -223,6 +223,8 @@ def view_with_conditions(view: View, requests: Any) -> View:
         where: list[Any] = []
         for each in request if type(request) is list else [request]:
             where += _member(each, "where", list, f"table {name}", ("columns", "where")) or []
+            if "columns" in each:
+                raise syntax_error(each, "changing columns is unsupported")
         conditions = [condition_from_json(table.data.table, given) for given in where]
         tables[name] = _with_conditions(table, conditions)
     return View(view.database, view.form, tables)
