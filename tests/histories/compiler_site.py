@@ -26,18 +26,24 @@ from tests.histories.simulation import Process, Simulation
 MODULES = {"nb": nb, "sb": sb}
 
 
-class ShuffledCopy(Copy):
-    """A replica's storage that reports the row changes of each update in a random order."""
+class ShuffledCopy:
+    """A replica's storage that reports the row changes of each update in a random order.
+
+    It wraps a `Copy`, because a compiled class can have no subclass.
+    """
 
     def __init__(self, module):
-        super().__init__(module.SCHEMA, tables_of(module), dict.fromkeys(tables_of(module), EVERYTHING))
+        self._copy = Copy(module.SCHEMA, tables_of(module), dict.fromkeys(tables_of(module), EVERYTHING))
         self.random = Random(0)
 
+    def __getattr__(self, name):
+        return getattr(self._copy, name)
+
     def replace_all(self, updates, **how):
-        return self._shuffled(super().replace_all(updates, **how))
+        return self._shuffled(self._copy.replace_all(updates, **how))
 
     def apply(self, updates, **how):
-        return self._shuffled(super().apply(updates, **how))
+        return self._shuffled(self._copy.apply(updates, **how))
 
     def _shuffled(self, changes):
         changes.sort(key=lambda change: (change.uuid, change.table.__table__))
