@@ -15,7 +15,7 @@ KERNEL_SCRIPTS ?= module ebpf oracle
 PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 # The release from which the soak upgrades a host.
-PREVIOUS ?= 08fa2767
+PREVIOUS ?= c22e74c7
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt

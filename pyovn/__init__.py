@@ -6,7 +6,7 @@ the compatibility code only when such a path is used.
 
 import sys
 
-__version__ = "26.3.9"
+__version__ = "26.3.10"
 
 
 def forward(module: str, **names: str) -> None:
