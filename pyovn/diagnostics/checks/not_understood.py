@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, doubt
 from pyovn.diagnostics.checks.newer_rows import newer_rows
-from pyovn.diagnostics.comparison.on_path import out_of_step
+from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_ahead
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -37,6 +37,9 @@ def not_understood(context: WalkContext) -> Iterator[Evidence]:
 
         yield from patched_features(context.network, context.visits or {})
     yield from out_of_step(context)
+    # The answer for one traced packet looks ahead only if the packet is lost.
+    if not context.tracing:
+        yield from out_of_step_ahead(context)
 
 
 def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:

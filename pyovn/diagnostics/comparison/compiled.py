@@ -6,11 +6,14 @@ import re
 from collections.abc import Iterator, Sequence
 
 from pyovn.diagnostics.comparison.rules import (
+    EXEMPTED,
     LINK,
+    NOT_A_REPLY,
     SECURITY,
     Rule,
     bare,
     copied_options,
+    nat_conditions,
     port_type,
     prefix_of,
     router_port_key,
@@ -48,6 +51,12 @@ _NO_PORT = "none"
 _BY_AFFINITY = "reg9[6] == 1"
 _DNAT = re.compile(rf"ip[46]\.dst == ({_ADDRESS})"), re.compile(rf"(?:ct_dnat\w*\(|\bip[46]\.dst ?= ?)({_ADDRESS})")
 _SNAT = re.compile(rf"ip[46]\.src == ({_ADDRESS})"), re.compile(rf"(?:ct_snat\w*\(|\bip[46]\.src ?= ?)({_ADDRESS})")
+_NAT_TESTS = re.compile(
+    r'ip && ip[46]\.(?:src|dst) == \S+(?: && (?:in|out)port == "(?:[^"\\]|\\.)*")?(?: && is_chassis_resident\("(?:[^"\\]|\\.)*"\))?'
+    r"(?: && ip[46]\.(?:src|dst) == \$(?P<set>\S+))?(?: && \((?P<match>.*)\))?",
+    re.DOTALL,
+)
+"""The beginning of a NAT flow's match, with the rule's address set and its own match."""
 _PROTOCOL_NAMES = {str(number): name for name, number in PROTOCOLS.items()}
 
 
@@ -166,11 +175,17 @@ class Compilation:
             for flow in self._in(stage):
                 before = tested.search(flow.match)
                 after = written.search(flow.actions)
+                tests = _NAT_TESTS.match(flow.match.replace(NOT_A_REPLY, ""))
+                named = tests.groupdict("") if tests else {"set": "", "match": ""}
+                if before and named["set"] and flow.actions == "next;":
+                    prefix = prefix_of(before[1])
+                    yield Rule(nb.NAT, (EXEMPTED, prefix, named["set"]), flow, addresses=(prefix,))
                 if before is None or after is None:
                     continue
+                conditions = nat_conditions(named["set"], named["match"])
                 addresses = prefix_of(before[1]), prefix_of(after[1])
                 external, internal = addresses if direction == "dnat" else reversed(addresses)
-                yield Rule(nb.NAT, (direction, external, internal), flow, addresses=addresses)
+                yield Rule(nb.NAT, (direction, external, internal, conditions), flow, addresses=addresses)
 
 
 @remembered

@@ -6,11 +6,23 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from pyovn.diagnostics.comparison.rules import LINK, SECURITY, Rule, bare, copied_options, port_type, prefix_of, router_port_key
+from pyovn.diagnostics.comparison.rules import (
+    EXEMPTED,
+    LINK,
+    SECURITY,
+    Rule,
+    bare,
+    copied_options,
+    nat_conditions,
+    port_type,
+    prefix_of,
+    router_port_key,
+)
 from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.northd.pipeline import Stage
+from pyovn.northd.vips import parse_vip
 from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import ACLOptions, GlobalOptions, RouterOptions, SwitchPortOptions
@@ -113,9 +125,15 @@ class Configuration:
         gateway_ports = [port for port in valid if _is_gateway_port(port)]
         is_placed = not gateway_ports if chassis else len(gateway_ports) == 1
         for rule in self.northbound.among(nb.NAT, "_uuid", router.nat):
-            yield from _nat(rule, is_placed=is_placed)
+            allowed = self._set_name(rule.allowed_ext_ips)
+            exempted = self._set_name(rule.exempted_ext_ips)
+            yield from _nat(rule, allowed, exempted, is_placed=is_placed)
         for balancer in self._balancers(router):
             yield from _vips(balancer, is_placed=is_placed)
+
+    def _set_name(self, uuid: str | None) -> str:
+        rows = self.northbound.where(nb.AddressSet, "_uuid", uuid, columns="name") if uuid else []
+        return rows[0].name if rows else ""
 
 
 def _switch_port(port: nb.LogicalSwitchPort) -> Rule:
@@ -166,8 +184,9 @@ def _vips(balancer: nb.LoadBalancer, *, is_placed: bool) -> Iterator[Rule]:
         vip = parse_endpoint(text.strip())
         if vip is None:
             continue
-        backends = [parse_endpoint(word.strip()) for word in listed.split(",") if word.strip()]
-        is_valid = all(each and each.ipv6 == vip.ipv6 and bool(each.port) == bool(vip.port) for each in backends)
+        # A release that accepts more spellings than the compiler may have flows for them.
+        backends = [parse_endpoint(word.strip()) for word in listed.split(",")]
+        is_valid = parse_vip(text, listed) is not None
         is_required = is_placed and is_plain and is_valid and not balancer.health_check
         protocol = (balancer.protocol or "tcp") if vip.port else ""
         addresses = (str(PortAddress(vip.address, vip.ipv6, -1)),)
@@ -234,7 +253,8 @@ def _policy(policy: nb.LogicalRouterPolicy, networks: Sequence[PortAddress]) -> 
         yield Rule(nb.LogicalRouterPolicy, (*start, address), policy, policy.match, is_required=is_required)
 
 
-def _nat(rule: nb.NAT, *, is_placed: bool) -> Iterator[Rule]:
+def _nat(rule: nb.NAT, allowed: str, exempted: str, *, is_placed: bool) -> Iterator[Rule]:
+    """`allowed` and `exempted` are the names of the rule's address sets, or empty."""
     external = prefix_of(rule.external_ip.partition("/")[0])
     internal = prefix_of(rule.logical_ip)
     if not external or not internal:
@@ -244,6 +264,14 @@ def _nat(rule: nb.NAT, *, is_placed: bool) -> Iterator[Rule]:
     has_valid_mac = not rule.external_mac or parse_mac(rule.external_mac) is not None
     is_plain = not rule.gateway_port and not (rule.allowed_ext_ips and rule.exempted_ext_ips)
     is_required = is_placed and has_one_family and has_single_addresses and has_valid_mac and is_plain
-    for direction in ("snat", "dnat"):
-        if direction in rule.type:
-            yield Rule(nb.NAT, (direction, external, internal), rule, addresses=(external, internal), is_required=is_required)
+    common = Rule(nb.NAT, (), rule, addresses=(external, internal), is_required=is_required)
+    if name := allowed or exempted:
+        # With this match, the members of the set are compared too.
+        common = common._replace(match=f"({common.packets()}) && ip{6 if ':' in external else 4}.dst == ${name}")
+    conditions = nat_conditions(allowed, rule.match)
+    for direction, tested in (("snat", internal), ("dnat", external)):
+        if direction not in rule.type:
+            continue
+        yield common._replace(key=(direction, external, internal, conditions))
+        if exempted:
+            yield common._replace(key=(EXEMPTED, tested, exempted))

@@ -54,6 +54,11 @@ class Difference(NamedTuple):
     is_by_address: bool = False
     """Whether the match holds on every datapath, because it names ports and addresses."""
 
+    @property
+    def is_of_link(self) -> bool:
+        """Whether it concerns a port that leads to another switch, a router or a physical network."""
+        return self.row.table in ("Logical_Switch_Port", "Logical_Router_Port") and not self.is_by_address
+
 
 @remembered
 def differences(network: ReadNetwork, datapath: Datapath) -> list[Difference]:

@@ -4,18 +4,21 @@ northbound state is not known.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, doubt
 from pyovn.diagnostics.comparison.differences import Difference, differences
+from pyovn.diagnostics.comparison.ways import inner_addresses, topology
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork, datapath_of
 from pyovn.diagnostics.reach.matches import readable_predicate
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.parties import Party
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.schemas import nb, sb
 
@@ -38,8 +41,111 @@ def out_of_step(context: WalkContext) -> Iterator[Evidence]:
         yield from _met(network, datapath, by_address, everywhere)
 
 
+def out_of_step_ahead(context: WalkContext) -> Iterator[Evidence]:
+    """The evidence for the packets that may be lost before a link on their way, because only the northbound database has that link."""
+    network = context.network
+    if not network.is_compared or not context.visits:
+        return
+    boxes = list(dict.fromkeys(box for sets in context.visits.values() for packets in sets for box in packets.boxes))
+    senders = _by_switch(network, context.sender)
+    for targets, ways in _ways(context, senders):
+        for start, way in ways.items():
+            for difference in _of_links(network, way)[:1]:
+                from_start = divide(boxes, SENDER, senders[start])[0]
+                if concerned := divide(from_start, TARGET, targets)[0]:
+                    yield doubt(difference.sentence, concerned, row=difference.row)
+
+
+def _by_switch(network: ReadNetwork, party: Party) -> dict[str, int]:
+    """The set of members on each northbound switch."""
+    found: dict[str, int] = {}
+    for element, member in party.members.items():
+        if member.port:
+            switch = network.datapath(member.port.datapath).northbound
+            found[switch] = found.get(switch, 0) | 1 << element
+    return found
+
+
+def _ways(context: WalkContext, starts: Collection[str]) -> Iterator[tuple[int, dict[str, list[str]]]]:
+    """Sets of receivers, each with the switches and routers between it and each of these switches."""
+    network = context.network
+    for goal, targets in _by_switch(network, context.receiver).items():
+        yield targets, _ways_to_switch(network, goal, starts)
+    for element, member in context.receiver.members.items():
+        if member.port is None:
+            yield 1 << element, _ways_to_address(network, member.address, starts)
+
+
+def out_of_step_between(network: ReadNetwork, senders: Collection[End], targets: Collection[End]) -> Iterator[Evidence]:
+    """The evidence for the links that only the northbound database has on the ways to some ports, for any packets."""
+    if not network.is_compared:
+        return
+    starts = {network.datapath(end.port.datapath).northbound for end in senders if end.port}
+    goals = {network.datapath(end.port.datapath).northbound for end in targets if end.port}
+    is_from_outside = any(end.port is None for end in senders)
+    found: list[Difference] = []
+    for goal in sorted(goals):
+        ways = list(_ways_to_switch(network, goal, starts).values())
+        if is_from_outside:
+            ways.append(_way_out(network, goal))
+        for way in ways:
+            found += _of_links(network, way)[:1]
+    for difference in dict.fromkeys(found):
+        yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+
+
+def _ways_to_switch(network: ReadNetwork, goal: str, starts: Collection[str]) -> dict[str, list[str]]:
+    """The switches and routers between each of some other switches and the goal. Unconnected ones may meet outside."""
+    others = {start for start in starts if start != goal}
+    if not others:
+        return {}
+    ways = topology(network).ways(goal, others)
+    for start in sorted(others - ways.keys()):
+        ways[start] = [*_way_out(network, start), *_way_out(network, goal)]
+    return ways
+
+
+def _ways_to_address(network: ReadNetwork, address: PortAddress, starts: Collection[str]) -> dict[str, list[str]]:
+    """The switches and routers between each of these switches and an address without a port, or the addresses that it stands for."""
+    links = topology(network)
+    addresses = (address, *inner_addresses(network).get(address.ip, ()))
+    ways: dict[str, list[str]] = {}
+    for goal in dict.fromkeys(switch for each in addresses for switch in links.switches_for(each)):
+        for start, way in links.ways(goal, starts).items():
+            ways.setdefault(start, []).extend(way)
+    return {start: ways.get(start) or _way_out(network, start) for start in starts}
+
+
+@remembered
+def _way_out(network: ReadNetwork, switch: str) -> list[str]:
+    return topology(network).way_out(switch)
+
+
+def _of_links(network: ReadNetwork, way: Iterable[str]) -> list[Difference]:
+    """The differences in the links of the first of these northbound switches and routers that has any."""
+    for owner in way:
+        uuid = _datapaths(network).get(owner)
+        if uuid and (found := _link_differences(network, uuid)):
+            network.differing.add(uuid)
+            return found
+    return []
+
+
+@remembered
+def _link_differences(network: ReadNetwork, datapath: str) -> list[Difference]:
+    return [each for each in differences(network, network.datapath(datapath)) if each.is_of_link]
+
+
+@remembered
+def _datapaths(network: ReadNetwork) -> dict[str, str]:
+    """The UUID of the datapath of each northbound switch and router."""
+    return {datapath_of(row).northbound: row.uuid for row in network.southbound.where(sb.DatapathBinding)}
+
+
 def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> Iterator[Evidence]:
-    """The evidence for an answer that has followed no packets: any difference at the switches of some ports, or at their routers."""
+    """The evidence for an answer that has followed no packets: any difference at the switches of some ports or at their routers, or in
+    the links from there to a physical network.
+    """
     if not network.is_compared:
         return
     switches = [port.datapath for port in ports if port]
@@ -47,6 +153,9 @@ def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) 
     for datapath in map(network.datapath, dict.fromkeys([*switches, *routers])):
         for difference in differences(network, datapath)[:1]:
             network.differing.add(datapath.uuid)
+            yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
+    for switch in map(network.datapath, switches):
+        for difference in _of_links(network, _way_out(network, switch.northbound))[:1]:
             yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
 
 
@@ -100,7 +209,7 @@ def _translations(network: ReadNetwork) -> dict[int, list[str]]:
 @remembered
 def _routers_by_row(network: ReadNetwork) -> dict[str, list[str]]:
     """The datapaths of the routers that have each NAT rule, or have each load balancer directly."""
-    datapaths = {datapath_of(row).northbound: row.uuid for row in network.southbound.where(sb.DatapathBinding)}
+    datapaths = _datapaths(network)
     routers: dict[str, list[str]] = {}
     for router in network.northbound.where(nb.LogicalRouter, columns="nat load_balancer"):
         if router.uuid in datapaths:

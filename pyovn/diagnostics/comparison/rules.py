@@ -17,6 +17,10 @@ LINK = "link"
 """The type of a switch port that leads to a router or to another switch."""
 SECURITY = "port security"
 """The first element of the key for a port's `port_security`."""
+EXEMPTED = "exempted"
+"""The first element of the key for a NAT rule's `exempted_ext_ips`."""
+NOT_A_REPLY = " && (!ct.trk || !ct.rpl)"
+"""The test that some releases add to the flows of SNAT rules."""
 _PORT_TYPES = ("external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")
 _LINK_TYPES = ("router", "switch", "patch", "l3gateway")
 _COPIED_OPTIONS = ("network_name", "virtual-ip", "virtual-parents")
@@ -81,6 +85,11 @@ def bare(match: str) -> str:
     while (shorter := without_register_tests(match).strip("() ")) != match:
         match = shorter
     return match
+
+
+def nat_conditions(allowed: str, match: str) -> tuple[str, str]:
+    """The part of a NAT rule's key for the name of its `allowed_ext_ips` and for its `match`."""
+    return allowed, match.replace(NOT_A_REPLY, "")
 
 
 def port_type(name: str) -> str:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
-from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_near
+from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.database.fetch import Fetch
+from pyovn.diagnostics.database.forks import about_patches
 from pyovn.diagnostics.endpoints.groups import is_name
 from pyovn.diagnostics.endpoints.lookup import (
     End,
@@ -206,6 +208,8 @@ def _if_out_of_step(question: Question, answer: Answer) -> Answer | None:
     network = question.network
     if question.there and question.there.context:
         reasons = out_of_step(question.there.context)
+        if not answer.reached or answer.always is False:
+            reasons = chain(reasons, out_of_step_ahead(question.there.context))
     else:
         reasons = out_of_step_near(network, (question.start.port, question.goal.port))
     reason = next(reasons, None)
@@ -226,6 +230,12 @@ def _verified(attempts: list[Question], answer: Answer) -> Answer:
         doubts += not_understood(question.there.context)
     doubts += (each for attempt in attempts for each in (*outdated_on_path(attempt), *second_interfaces(attempt)))
     relevant = _relevant(doubts, answer.verdict)
+    # The flows of a fork's patched feature are not the real ones, so they do not even suggest a *yes*.
+    patched = next((each for each in relevant if about_patches([each.sentence])), None)
+    if patched and answer.verdict is YES:
+        noted = replace(answer, notes=(f"according to the logical flows: {answer.sentence}", *answer.notes))
+        answer = undecided_by(noted, patched)
+        relevant = [each for each in relevant if each.sentence != patched.sentence]
     twin_decides = answer.certain and {each.fate for each in relevant} == {Fate.UNMODELLED}
     if not twin_decides and question.pipeline != "always":
         return judged(answer, relevant)

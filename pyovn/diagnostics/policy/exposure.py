@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pyovn.catalogue.evidence import Evidence
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
+from pyovn.diagnostics.comparison.on_path import out_of_step_between
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import EndSet
@@ -104,6 +105,7 @@ def ways_not_followed(network: ReadNetwork, senders: EndSet, targets: EndSet, te
     for ipv6 in (False, True):
         if attack := _attack(network, senders, targets, terms, ipv6):
             yield from (reason for reason in _not_understood(attack) if not verdict_after([reason], NO).certain)
+    yield from out_of_step_between(network, list(senders), list(targets))
 
 
 def _not_understood(attack: Attack) -> list[Evidence]:

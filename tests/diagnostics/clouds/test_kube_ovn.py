@@ -83,9 +83,10 @@ PATCHED = {
 def test_answer_that_depends_on_a_patched_feature_is_unknown_and_names_the_missing_file(feature):
     command, question, behavior = PATCHED[feature]
     output = vpc(MARK, command).why(f"--no-preview {question}")
-    assert output.startswith("unknown"), output
+    headline = output.partition("\n")[0]
+    assert headline.startswith("unknown: Kube-OVN"), output
     assert behavior in output
-    assert ADD_THE_FILE in output
+    assert ADD_THE_FILE in headline
 
 
 @pytest.mark.parametrize(

@@ -35,6 +35,10 @@ SET = "create Address_Set name=bad addresses=10.9.9.9 -- acl-add s to-lport 1000
 GROUP_SET = "pg-add bad d -- acl-add s to-lport 1000 'ip4.src == $bad_ip4' drop"
 VIP = "lb-add web 10.9.0.1:22 10.0.0.2:22 -- ls-lb-add s web"
 WAY_OUT = "lr-route-add r 0.0.0.0/0 203.0.113.254 -- lr-nat-add r snat 203.0.113.1 10.0.0.0/16"
+NEW_SNAT = "--id=@n create NAT type=snat external_ip=203.0.113.1 logical_ip=10.0.0.0/16"
+LIMITED_SNAT = (
+    f"lr-nat-del r -- --id=@s create Address_Set name=some addresses=10.9.9.9 -- {NEW_SNAT} {{}}=@s -- add Logical_Router r nat @n"
+)
 
 CHANGES = {
     "ACL added": ("", DROP, "a b", "ACL"),
@@ -63,6 +67,15 @@ CHANGES = {
     "policy": ("", "lr-policy-add r 10 'tcp.dst == 22' drop", "a c", "Logical_Router_Policy"),
     "floating IP": (WAY_OUT, "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.1", "internet 203.0.113.5", "NAT"),
     "floating IP of a VM": (WAY_OUT, "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.1", "internet a", "NAT"),
+    "NAT rule's match": (WAY_OUT, f"lr-nat-del r -- {NEW_SNAT} match=udp -- add Logical_Router r nat @n", "a internet", "NAT"),
+    "NAT rule's allowed addresses": (WAY_OUT, LIMITED_SNAT.format("allowed_ext_ips"), "a internet", "NAT"),
+    "NAT rule's exempted addresses": (WAY_OUT, LIMITED_SNAT.format("exempted_ext_ips"), "a internet", "NAT"),
+    "member of a NAT rule's address set": (
+        f"{WAY_OUT} -- {LIMITED_SNAT.format('exempted_ext_ips')}",
+        "add Address_Set some addresses 0.0.0.0/1 128.0.0.0/1",
+        "a internet",
+        "Address_Set some",
+    ),
     "load balancer": ("", VIP, "a 10.9.0.1", "Load_Balancer"),
     "backend": (VIP, 'set Load_Balancer web \'vips:"10.9.0.1:22"="10.0.0.77:22"\'', "a 10.9.0.1", "Load_Balancer"),
 }
@@ -100,6 +113,56 @@ def test_change_that_the_packets_do_not_meet_leaves_the_answer(ends, traffic):
     old, new = two_moments("", f"{DROP} -- lsp-add s new -- lsp-set-addresses new '00:00:00:00:00:07 10.0.0.7'")
     found = asked(new[0], old[1], ends, traffic)
     assert (found.reached, found.certain) == (True, True)
+
+
+BEHIND_A_TRANSIT_SWITCH = (
+    "lsp-del t-r -- lrp-del r-t -- ls-add join -- lr-add far -- lr-route-add r 10.0.1.0/24 10.5.0.2 -- lr-route-add far 0.0.0.0/0 10.5.0.1"
+    " -- lrp-add far far-t 00:00:00:00:01:fe 10.0.1.254/24 -- lsp-add-router-port t t-far far-t"
+    " -- lrp-add r r-join 00:00:00:00:05:01 10.5.0.1/24 -- lrp-add far far-join 00:00:00:00:05:02 10.5.0.2/24"
+    " -- lsp-add-router-port join join-r r-join"
+)
+FLOATING_IP = f"{WAY_OUT} -- lr-nat-add r dnat_and_snat 203.0.113.5 10.0.1.1"
+LINKS = {
+    "router port": ("lsp-del t-r", "lsp-add-router-port t t-r r-t", "a c", "t-r"),
+    "peer": ("lsp-set-options t-r router-port=nothing", "lsp-set-options t-r router-port=r-t", "a c", "t-r"),
+    "transit switch": (BEHIND_A_TRANSIT_SWITCH, "lsp-add-router-port join join-far far-join", "a c", "join-far"),
+    "backend": (
+        "lsp-del t-r -- lb-add web 10.9.0.1:22 10.0.1.1:22 -- ls-lb-add s web",
+        "lsp-add-router-port t t-r r-t",
+        "a 10.9.0.1",
+        "t-r",
+    ),
+    "way in": (f"{FLOATING_IP} -- lsp-del uplink", "lsp-add-localnet-port public uplink physnet", "internet c", "uplink"),
+    "way out": (f"{WAY_OUT} -- lsp-del public-r", "lsp-add-router-port public public-r r-public", "c internet", "public-r"),
+}
+"""Like `CHANGES`, for ports that the packets do not get to without the change."""
+
+
+@pytest.mark.parametrize("kind", LINKS)
+def test_link_that_the_southbound_file_lacks_makes_the_answer_unknown(kind, tmp_path, capsys):
+    before, change, ends, port = LINKS[kind]
+    old, new = two_moments(before, change)
+    store(tmp_path, {"nb.db": new[0], "sb.db": old[1], "must": f"must {ends} tcp/22".encode(), "never": f"never {ends} tcp/22".encode()})
+    files = f"--nb={tmp_path}/nb.db --sb={tmp_path}/sb.db"
+    for command in (f"why {ends} tcp/22", f"check {tmp_path}/must"):
+        status, text = run(capsys, f"{command} {files}")
+        assert (status, f"lacks Logical_Switch_Port {port}" in text) == (UNKNOWN, True), (command, text)
+    # A sender that forges its headers gets to the VIP's address without the link.
+    assert run(capsys, f"check {tmp_path}/never {files}")[0] == (NO if kind == "backend" else UNKNOWN)
+    assert run(capsys, f"why a b tcp/22 {files}")[0] == YES
+    assert asked(*new, ends).reached
+
+
+def test_link_that_is_not_on_the_way_leaves_a_no_certain():
+    old, new = two_moments("lsp-del uplink -- lr-policy-add r 10 tcp drop", "lsp-add-localnet-port public uplink physnet")
+    found = asked(new[0], old[1], "a c")
+    assert (found.reached, found.certain) == (False, True)
+
+
+@pytest.mark.parametrize("backends", ["10.0.0.2:22, 10.0.1.1:22", "10.0.0.2:22,10.0.1.1"])
+def test_vip_that_the_compiler_rejects_is_no_difference(backends):
+    _, new = two_moments("", f'{VIP} -- set Load_Balancer web \'vips:"10.9.0.1:22"="{backends}"\'')
+    assert differing(database_from(nb, new[0], "nb"), database_from(sb, new[1], "sb")) == []
 
 
 def test_only_a_southbound_file_with_a_lower_nb_cfg_is_doubted():
