@@ -174,6 +174,16 @@ class Node:
         """Whether to check the whole network: the active northbound database is on this machine, or `--nb` names it."""
         return (self.has_northbound_server and not self.is_backup) or bool(self._options.get("nb"))
 
+    @property
+    def reads_northbound_file(self) -> bool:
+        """Whether `--nb` names a copy of the database, which shows nothing about the daemons."""
+        given = self._options.get("nb", "")
+        return bool(given) and not given.startswith(("unix:", "tcp:", "ssl:"))
+
+    @property
+    def names_southbound(self) -> bool:
+        return bool(self._options.get("sb"))
+
     # The local database servers
 
     def control_socket(self, server: str) -> str:

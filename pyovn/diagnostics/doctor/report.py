@@ -7,6 +7,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor.copies import database_files
 from pyovn.diagnostics.doctor.liveness import other_hosts
 from pyovn.diagnostics.doctor.mac_tables import mac_tables
 from pyovn.diagnostics.doctor.node import Node
@@ -25,6 +26,8 @@ class Role(Enum):
 
     HOST = "a host"
     CENTRAL = "a central node"
+    CENTRAL_SERVERS = "a central node, unless --nb names a file"
+    NORTHBOUND_FILE = "any machine, if --nb names a file"
     HOST_OR_CENTRAL = "a host or central node"
     CLUSTER_MEMBER = "a cluster member"
     COPY = "a backup server or relay"
@@ -49,7 +52,8 @@ class Check(NamedTuple):
 CHECKS = {
     "cluster": Check(redundancy.clusters, Role.CLUSTER_MEMBER),
     "replication": Check(redundancy.replication, Role.COPY),
-    "central daemons": Check(daemons.central_daemons, Role.CENTRAL),
+    "central daemons": Check(daemons.central_daemons, Role.CENTRAL_SERVERS),
+    "database files": Check(database_files, Role.NORTHBOUND_FILE),
     "switch": Check(daemons.switch_daemons, Role.HOST),
     "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True),
     "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
@@ -113,6 +117,8 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
         Role.CLUSTER_MEMBER: bool(node.settled_clusters),
         Role.COPY: node.has_relay or bool(redundancy.copies(node)),
         Role.CENTRAL: node.is_central,
+        Role.CENTRAL_SERVERS: node.is_central and not node.reads_northbound_file,
+        Role.NORTHBOUND_FILE: node.reads_northbound_file,
         Role.HOST: node.is_host,
         Role.HOST_OR_CENTRAL: node.is_host or node.is_central,
         Role.SOUTHBOUND_SERVER: node.has_southbound_server,

@@ -9,6 +9,8 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.programs.client import ctl
 from pyovn.programs.subcommands import doctor, graph, inspection, why
+from pyovn.schemas import nb, sb
+from tests.diagnostics.zones.cluster import Cloud, store
 from tests.diagnostics.zones.nodes import node_files
 
 
@@ -48,7 +50,24 @@ def test_loading_a_file_has_no_time_limit(files, capsys, monkeypatch):
         return connect(target)
 
     monkeypatch.setattr(ctl, "connect", slowly)
-    assert statuses(capsys, ["--timeout=1", *files])["central daemons"] == "passed"
+    assert statuses(capsys, ["--timeout=1", *files])["database files"] == "passed"
+
+
+def test_daemons_are_not_called_healthy_from_files(files, capsys):
+    assert "central daemons" not in statuses(capsys, files)
+
+
+def test_files_of_different_moments_are_a_fault(files, tmp_path, capsys):
+    cloud = Cloud()
+    cloud.change("acl-add s to-lport 1 tcp drop", compiles=False)
+    store(tmp_path, {"nb.db": cloud.file(nb), "sb.db": cloud.file(sb)})
+    assert doctor.main(files) == 1
+    assert "the southbound database lacks ACL to-lport 1 of switch s" in capsys.readouterr().out
+
+
+def test_northbound_file_alone_is_incomplete_but_no_fault(files, capsys):
+    assert doctor.main(files[:1]) == 2
+    assert "name the southbound file with --sb" in capsys.readouterr().out
 
 
 def test_refused_request_does_not_stop_the_other_checks(files, capsys, monkeypatch):
