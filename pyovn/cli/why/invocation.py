@@ -282,6 +282,8 @@ class QuestionRun:
             names = some_of([zone.northbound.name for zone in catalog.zones], 3)
             raise CommandError(f"{option} needs the files of one zone; --nb=PATH#TEXT reads only the paths with TEXT. There are {names}")
         (zone,) = catalog.zones
+        if ("nb", self.options.get("history")) in self.bundle:
+            self.options["history"] = zone.northbound.name
         self.bundle = []
         self.northbound_source = zone.northbound
         self.options["nb"] = zone.northbound.name

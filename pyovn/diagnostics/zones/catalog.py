@@ -63,7 +63,7 @@ class Catalog:
                 outline = source.outline()
                 yield Zone(outline.name or source.name, source, outline)
             except Unclear as error:
-                self._note(f"{error}; its zone is left out")
+                self._note(f"{error}; this file is left out")
         progress("")
 
     def _without_replaced(self, zones: list[Zone]) -> list[Zone]:

@@ -137,3 +137,17 @@ def test_sparse_file_does_not_hide_the_databases(dropped, form, tmp_path):
     subprocess.run(["tar", "-cSf", "a.tar", *form.split(), "lastlog", "ovnnb_db.db"], cwd=tmp_path, check=True, timeout=60)
     search = Search(str(tmp_path / "a.tar"), len)
     assert ([file.read() for file in search.found], search.notes) == ([dropped[0].file(nb)], [])
+
+
+def test_history_may_name_the_same_archive_as_the_northbound_option(dropped, tmp_path, capsys):
+    (tmp_path / "a.tar").write_bytes(tar({"ovnnb_db.db": dropped[0].file(nb)}))
+    status, text = run(capsys, f"why --history={tmp_path}/a.tar --nb={tmp_path}/a.tar a b tcp/22")
+    assert (status, "cause:" in text) == (1, True), text
+
+
+def test_note_on_a_cut_off_copy_does_not_say_that_its_zone_is_left_out(dropped, tmp_path, capsys):
+    whole = dropped[0].file(nb)
+    schema_length = len(dropped[0].file(nb, 0))
+    store(tmp_path, {"1/ovnnb_db.db": whole[: schema_length + 70], "2/ovnnb_db.db": whole})
+    status, text = run(capsys, f"why --nb={tmp_path} {SSH}")
+    assert (status, "this file is left out" in text, "zone is left out" in text) == (1, True, False), text
