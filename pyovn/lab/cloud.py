@@ -24,7 +24,17 @@ from pyovn.lab.link import describe
 from pyovn.lab.mistake import Failed, Mistake
 from pyovn.lab.names import OUTSIDE, check_name, device_name
 from pyovn.lab.site import LabSite, locked
-from pyovn.lab.switches import DHCP_KEY, SUBNETS_KEY, LabSwitch, addresses_of, conflict, owners_of_port, rows_of, rows_with
+from pyovn.lab.switches import (
+    DHCP_KEY,
+    SUBNETS_KEY,
+    LabSwitch,
+    addresses_of,
+    conflict,
+    owners_of_port,
+    prefix_lengths_of,
+    rows_of,
+    rows_with,
+)
 from pyovn.lab.underlay import UPLINK
 from pyovn.lab.vm import Vm
 from pyovn.lab.vm_command import parse_vm_command
@@ -306,7 +316,9 @@ class Cloud(LabSite):
         if rows_with(self.northbound(), nb.LogicalSwitchPort, "name", name):
             raise Mistake(f"a port {name} exists already; choose another name, or start the VM on it with port={name}")
         host = self._choose_host(host)
-        reserved = self.reserved.get(logical_switch.name, {})
+        # A VM keeps its addresses when its port is deleted.
+        in_use = [each for vm in self.vms.values() if vm.switch == logical_switch for each in vm.addresses]
+        reserved = [*self.reserved.get(logical_switch.name, {}), *in_use]
         addresses = (parse_address(address),) if address else logical_switch.free_addresses(reserved)
         interfaces = logical_switch.with_length(addresses)
         mac = parse_mac(mac) if mac else mac_for(addresses, len(self.vms))
@@ -331,8 +343,10 @@ class Cloud(LabSite):
 
     def _choose_host(self, host: str) -> str:
         loads = Counter(vm.host for vm in self.vms.values())
-        host = host or min(self.hosts_for_vms(), key=loads.__getitem__)
+        host = host or min(self.hosts_for_vms(), key=lambda name: (name in self.stopped, loads[name]))
         self.check_host(host)
+        if host in self.stopped:
+            raise Mistake(f"host {host} is off; start it, or choose another")
         return host
 
     def hosts_for_vms(self) -> Sequence[str]:
@@ -356,7 +370,8 @@ class Cloud(LabSite):
         self._check_machine_name(name)
         switch = self.switch_with(port.name)
         own_mac, addresses = addresses_of(port)
-        interfaces = [f"{each}/{switch.subnet_of(each).prefixlen}" for each in addresses]
+        stated = prefix_lengths_of(port)
+        interfaces = [f"{each}/{stated.get(each, switch.subnet_of(each).prefixlen)}" for each in addresses]
         if address:
             addresses = (parse_address(address.partition("/")[0]),)
             subnet = parse_subnet(address, strict=False) if "/" in address else switch.subnet_of(addresses[0])

@@ -22,6 +22,7 @@ from pyovn.lab.prompt_words import changes, completions, is_ovn_program, may_cha
 from pyovn.lab.shell import NO_SUCH_PROGRAM, Outcome
 from pyovn.lab.topology_file import SUFFIXES, Topology
 from pyovn.lab.topology_formats import written
+from pyovn.lab.vm import Pinged, Vm
 
 STARTING_S = 1.0
 """The seconds that the prompt waits for an iperf3 server or a tcpdump to start."""
@@ -190,6 +191,8 @@ def _vms_text(started: list[str], dormant: list[str]) -> str:
 
 def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
     """Start a VM on an existing port, or on a new port of a switch."""
+    if words and words[0] in COMMANDS:
+        raise Mistake(f"{words[0]} is a command of the prompt; choose another name")
     vm = prompt.cloud.run_vm_command(words)
     prompt.typed.append(" ".join(["vm", *words]))
     addresses = ", ".join(map(str, vm.addresses)) or "no address"
@@ -203,7 +206,7 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
     if not vms:
         raise Mistake("there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else ""))
     prompt.cloud.sync()
-    pings = {(vm, other): vm.ping(other, sync=False) for vm in vms for other in vms if vm is not other}
+    pings = {(vm, other): _ping(prompt.cloud, vm, other) for vm in vms for other in vms if vm is not other}
     rows = [["", *(vm.name for vm in vms)]]
     rows += ([vm.name, *("." if vm is other else "yes" if pings[vm, other] else "no" for other in vms)] for vm in vms)
     width = max(len(cell) for row in rows for cell in row)
@@ -213,6 +216,17 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
             reasons.setdefault(ping.why, f"{vm.name} to {other.name}: {ping.why}")
     result = f"{sum(map(bool, pings.values()))} of {len(pings)} pairs reach each other"
     return _printed([*("  ".join(cell.ljust(width) for cell in row) for row in rows), *reasons.values(), result], int(bool(reasons)))
+
+
+def _ping(cloud: Cloud, source: Vm, target: Vm) -> Pinged:
+    """Ping a VM. Tenants may use the same addresses, so a reply counts only if the request has reached this very VM."""
+    if not isinstance(cloud, Network):
+        return source.ping(target, sync=False)
+    with target.capture("icmp4.type == 8 || icmp6.type == 128") as requests:
+        pinged = source.ping(target, sync=False)
+    if pinged and not requests:
+        return Pinged(pinged.sent, 0, f"another machine answers at {target.address}", pinged.text)
+    return pinged
 
 
 def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
@@ -356,7 +370,8 @@ def _save_topology(prompt: Prompt, file: str) -> Outcome:
     if not file:
         return Outcome(text, warning)
     prompt.write_file(file, text.encode())
-    return Outcome(f"`pyovn lab {shlex.quote(file)}` builds this network again\n", warning)
+    result = f"{shlex.quote(file)} is written" if lost else f"`pyovn lab {shlex.quote(file)}` builds this network again"
+    return Outcome(f"{result}\n", warning)
 
 
 def _topology_content(prompt: Prompt) -> dict[str, Any] | None:

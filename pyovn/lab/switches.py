@@ -64,6 +64,17 @@ def addresses_of(port: nb.LogicalSwitchPort) -> tuple[str, tuple[Address, ...]]:
     return "", ()
 
 
+def prefix_lengths_of(port: nb.LogicalSwitchPort) -> dict[Address, int]:
+    """The prefix lengths that a port's `addresses` state."""
+    lengths: dict[Address, int] = {}
+    for word in " ".join(port.addresses).replace(",", " ").split():
+        if "/" in word:
+            with suppress(ValueError):
+                interface = ip_interface(word)
+                lengths[interface.ip] = interface.network.prefixlen
+    return lengths
+
+
 def _subnets_in(texts: Iterable[str]) -> list[Subnet]:
     subnets = []
     for text in texts:

@@ -62,6 +62,25 @@ def test_copy_starts_hosts_on_demand_fails_over_and_resumes(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("sender", ["web3", "fast1"])
+def test_standby_gateway_takes_over_whichever_hosts_have_started(sender):
+    copy = copy_of(OPENSTACK)
+    vm = copy.find(sender)
+    (gateway,) = copy.routers.values()
+    assert vm.ping("1.1.1.1", 2)
+    copy.stop(gateway)
+    copy.wait(10)
+    assert vm.ping("1.1.1.1", 2)
+
+
+@pytest.mark.long
+def test_physical_router_gets_no_route_to_addresses_behind_snat():
+    copy = copy_of(OPENSTACK)
+    assert not copy.find("outside").ping(copy.find("web3"))
+    assert copy.take_notes() == []
+
+
+@pytest.mark.long
 def test_replies_return_to_a_routed_network_by_a_route_that_a_note_names(capsys):
     assert main([f"--nb={RECORDINGS}/lxd/databases/6", "-c", "mail ping -c 2 1.1.1.1"]) == 0
     assert "assumes that the physical router routes 203.0.113.2 via 172.24.4.101" in capsys.readouterr().err
@@ -82,7 +101,7 @@ def test_copy_changes_no_file_and_opens_no_socket(tmp_path, monkeypatch, capsys)
 def test_copy_without_a_southbound_database_invents_hosts_and_says_so(tmp_path, capsys):
     northbound = tmp_path / "nb.db"
     northbound.write_bytes(gzip.decompress((OPENSTACK / "central-ovnnb_db.db.gz").read_bytes()))
-    assert main([f"--nb={northbound}", "-c", "web3 ping -c 2 fast1"]) == 0
+    assert main([f"--nb={northbound}", "-c", "web3 ping -c 2 1.1.1.1"]) == 0
     assert "without a southbound database" in capsys.readouterr().err
 
 

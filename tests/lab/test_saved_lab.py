@@ -100,3 +100,13 @@ def test_damaged_file_is_refused(prompt, tmp_path, damage, message):
     path.write_text(damage(path.read_text()))
     with pytest.raises(Mistake, match=message):
         load(path)
+
+
+def test_change_that_waits_for_a_stopped_northd_still_waits_after_resuming(prompt, tmp_path):
+    run(prompt, "stop node1 ovn-northd")
+    run(prompt, "ovn-nbctl acl-add web to-lport 1000 icmp4 drop")
+    run(prompt, "save x.lab")
+    resumed = Prompt(load(tmp_path / "x.lab"), None)
+    run(resumed, "vm1 ping -c 1 vm2")
+    run(resumed, "start node1 ovn-northd")
+    assert resumed.run("vm1 ping -c 1 vm2").status == 1

@@ -69,3 +69,25 @@ def test_wrong_request_for_a_vm_changes_nothing(net, arguments, message):
     with pytest.raises(Mistake, match=message):
         net.vm("second", **arguments)
     assert list(net.vms) == ["first"]
+
+
+def test_vm_takes_the_prefix_length_that_its_port_states(net):
+    net.nbctl("lsp-set-addresses", FIRST, "fa:16:3e:00:00:01 10.8.0.2/16")
+    net.nbctl("lsp-set-addresses", SECOND, "fa:16:3e:00:00:02 10.8.200.3/16")
+    assert net.vm("a", port=FIRST).ping(net.vm("b", port=SECOND))
+
+
+def test_vm_does_not_start_on_a_host_that_is_off(net):
+    net.vm("a", port=FIRST, host="node1")
+    net.stop("node2")
+    with pytest.raises(Mistake, match="node2 is off"):
+        net.vm("b", port=SECOND, host="node2")
+    assert net.vm("b", port=SECOND).host == "node1"
+
+
+def test_pingall_does_not_count_the_reply_of_another_vm_with_the_same_address(net):
+    net.vm("a", port=FIRST)
+    net.vm("b", port=SECOND)
+    net.vm("stranger", net.switch("other", "10.0.0.0/24"), address="10.0.0.12")
+    table = Prompt(net, None).run("pingall").out
+    assert "a to stranger: another machine answers at 10.0.0.12" in table and table.endswith("2 of 6 pairs reach each other\n")

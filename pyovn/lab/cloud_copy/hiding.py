@@ -5,7 +5,7 @@ The controller then neither computes their flows nor releases their bindings, so
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Sequence, Set
 from types import ModuleType
 from typing import Any
 
@@ -17,15 +17,18 @@ from pyovn.schemas import sb
 class HidingReplica(Replica):
     """A replica that reports a Port_Binding only once its datapath has left `dormant`, a set that only shrinks.
 
-    An HA_Chassis_Group appears with its first port. A gateway would otherwise wait for the group's ports before it starts BFD.
+    An HA_Chassis_Group appears once it is not among the `dormant_groups`. A gateway would otherwise wait for the group's ports before
+    it starts BFD.
     """
 
-    def __init__(self, dormant: Set[str], schema: ModuleType, remotes: Sequence[str], **how: Any) -> None:
+    def __init__(
+        self, dormant: Set[str], dormant_groups: Callable[[], Set[str]], schema: ModuleType, remotes: Sequence[str], **how: Any
+    ) -> None:
         super().__init__(schema, remotes, **how)
         self._dormant = dormant
+        self._dormant_groups = dormant_groups
         self._dormant_count = len(dormant)
         self._hidden: dict[str, sb.PortBinding | sb.HAChassisGroup] = {}
-        self._groups_in_use: set[str] = set()
 
     def take_changes(self) -> list[Change]:
         received = super().take_changes()
@@ -34,12 +37,11 @@ class HidingReplica(Replica):
         self._dormant_count = len(self._dormant)
 
         changes = [change for change in received if not self._hide(change)]
+        dormant_groups = self._dormant_groups()
         for uuid, row in list(self._hidden.items()):
-            if isinstance(row, sb.PortBinding) and row.datapath not in self._dormant:
-                changes.append(Change(sb.PortBinding, uuid, None, self._hidden.pop(uuid)))
-        self._groups_in_use.update(change.new.ha_chassis_group or "" for change in changes if isinstance(change.new, sb.PortBinding))
-        for uuid in sorted(self._hidden.keys() & self._groups_in_use):
-            changes.append(Change(sb.HAChassisGroup, uuid, None, self._hidden.pop(uuid)))
+            is_dormant = row.datapath in self._dormant if isinstance(row, sb.PortBinding) else uuid in dormant_groups
+            if not is_dormant:
+                changes.append(Change(type(row), uuid, None, self._hidden.pop(uuid)))
         return changes
 
     def _hide(self, change: Change) -> bool:

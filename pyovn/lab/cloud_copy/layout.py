@@ -32,6 +32,11 @@ class Layout:
     def __init__(self, northbound: Database, southbound: Database) -> None:
         self._northbound = northbound
         self._southbound = southbound
+        self._dead_backends = {
+            (monitor.logical_port, monitor.protocol or "tcp", monitor.port)
+            for monitor in rows_of(southbound, sb.ServiceMonitor).values()
+            if monitor.status == "offline"
+        }
         self.ports = {row.logical_port: row for row in rows_of(southbound, sb.PortBinding).values()}
         self._ports_on: dict[str, list[sb.PortBinding]] = defaultdict(list)
         self._holders: dict[Address, list[sb.PortBinding]] = defaultdict(list)
@@ -92,7 +97,10 @@ class Layout:
         return sources or [address]
 
     def gateways_of(self, datapaths: Iterable[str]) -> list[str]:
-        """The UUIDs of the chassis that serve, or stand by for, the gateway ports of some datapaths."""
+        """The UUIDs of the chassis that serve, or stand by for, the gateway ports of some datapaths.
+
+        One of the hosts that send to each group is included, because a gateway without a live BFD session takes itself for isolated.
+        """
         groups = rows_of(self._southbound, sb.HAChassisGroup)
         members = rows_of(self._southbound, sb.HAChassis)
         chassis: list[str | None] = []
@@ -100,7 +108,11 @@ class Layout:
             if port.type in GATEWAY_TYPES:
                 chassis.append(port.chassis)
                 if port.ha_chassis_group:
-                    chassis += (members[member].chassis for member in groups[port.ha_chassis_group].ha_chassis)
+                    group = groups[port.ha_chassis_group]
+                    gateways = [members[member].chassis for member in group.ha_chassis]
+                    chassis += gateways
+                    if len(gateways) > 1:
+                        chassis += [sender for sender in group.ref_chassis if sender not in gateways][:1]
         return [uuid for uuid in dict.fromkeys(chassis) if uuid]
 
     def is_known(self, address: Address) -> bool:
@@ -162,10 +174,7 @@ class Layout:
             for member in ",".join(balancer.vips.values()).split(","):
                 if (endpoint := endpoint_of(member)) and endpoint[0] in own and endpoint[1]:
                     served.add((balancer.protocol or "tcp", endpoint[1]))
-        for monitor in rows_of(self._southbound, sb.ServiceMonitor).values():
-            if monitor.logical_port == port and monitor.status == "offline":
-                served.discard((monitor.protocol or "tcp", monitor.port))
-        return served
+        return {service for service in served if (port, *service) not in self._dead_backends}
 
     def monitored_ports(self) -> set[str]:
         return {monitor.logical_port for monitor in rows_of(self._southbound, sb.ServiceMonitor).values()}

@@ -56,6 +56,8 @@ class CloudCopy(Network):
         self.dormant_hosts: dict[str, str] = {}
         """The UUID of the Chassis row of each host that has not started."""
         self.dormant_datapaths: set[str] = set()
+        self._known_groups: tuple[int, set[str]] = (0, set())
+        """The result of `_dormant_groups`, with the number of dormant datapaths for which it holds."""
         self._physical_networks = PhysicalNetworks(self, outside)
         self._port_names: dict[str, str] = {}
         """The name of the VM of each of the cloud's ports."""
@@ -68,7 +70,7 @@ class CloudCopy(Network):
         if node.central is not None:
             node.central.databases.words.append(f"--remote=ptcp:{SOUTHBOUND_PORT}")
             node.central.databases.watchers.append(self._on_commit)
-        node.ovn_controller.make_replica = partial(HidingReplica, self.dormant_datapaths)
+        node.ovn_controller.make_replica = partial(HidingReplica, self.dormant_datapaths, self._dormant_groups)
         node.ovn_controller.stop()
         node.ovn_controller.start()
         return node
@@ -100,6 +102,9 @@ class CloudCopy(Network):
         self._ports_by_name = {port: port for port in ports} | {name: port for port, name in self._port_names.items()}
         if not self.machines:
             self._physical_networks.build()
+        layout = self._layout()
+        for vm in self.vms.values():
+            _serve_as_backend(layout, vm)
 
     def _find_dormant_hosts(self) -> None:
         started = {node.ovn_controller.settings.get("system-id") for node in self.nodes.values()}
@@ -110,6 +115,16 @@ class CloudCopy(Network):
                 is_usable = is_name(chassis.hostname) and chassis.hostname not in (*self.nodes, *self.dormant_hosts)
                 self.dormant_hosts[chassis.hostname if is_usable else chassis.name] = chassis.uuid
         self._acknowledge()
+
+    def _dormant_groups(self) -> set[str]:
+        """The HA chassis groups whose ports all belong to tenants that have not started."""
+        count, groups = self._known_groups
+        if count != len(self.dormant_datapaths):
+            ports = [port for port in rows_of(self.southbound(), sb.PortBinding).values() if port.ha_chassis_group]
+            groups = {port.ha_chassis_group or "" for port in ports}
+            groups -= {port.ha_chassis_group for port in ports if port.datapath not in self.dormant_datapaths}
+            self._known_groups = len(self.dormant_datapaths), groups
+        return groups
 
     def _layout(self) -> Layout:
         return Layout(self.northbound(), self.southbound())
@@ -231,7 +246,7 @@ class CloudCopy(Network):
                 with suppress(Mistake):
                     self._machine_of(port.logical_port)
             reached = routers | {port.datapath for port in ports}
-            if reached and not reached & tenant:
+            if reached and not reached & tenant and address in layout.sources_for(address, layout.tenant_of(reached)):
                 self._assume_route(address, layout.entrances_of(reached))
             if layout.is_known(address):
                 continue
@@ -320,7 +335,6 @@ class CloudCopy(Network):
         self.progress(f"VM {vm.name}")
         self.sync()
         layout = self._layout()
-        served = layout.served_ports(vm.port, vm.addresses)
         self._start(hosts=[vm.host], datapaths=self._datapaths_of(layout, vm.port, vm.switch), but_port=vm.port)
         try:
             super()._boot(vm, interfaces, image)
@@ -328,8 +342,7 @@ class CloudCopy(Network):
             if vm.name not in self.vms or vm.port not in self._port_names:
                 raise
             self._use_static_addresses(vm, interfaces)
-        for protocol, number in sorted(served):
-            vm.serve(number, udp=protocol == "udp")
+        _serve_as_backend(layout, vm)
         self.progress("")
         return vm
 
@@ -432,6 +445,11 @@ class CloudCopy(Network):
                 if str(IPv4Address(encap.ip)) not in self.addresses.values():
                     return encap.ip
         return str(CENTRAL_ADDRESS + len(self.nodes))
+
+
+def _serve_as_backend(layout: Layout, vm: Vm) -> None:
+    for protocol, number in sorted(layout.served_ports(vm.port, vm.addresses)):
+        vm.serve(number, udp=protocol == "udp")
 
 
 def _placeholder(port: str) -> str:

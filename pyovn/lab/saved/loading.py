@@ -25,6 +25,8 @@ from pyovn.ovsdb.errors import OvsdbError
 
 N = TypeVar("N", bound=Network)
 
+NORTHD = "ovn-northd"
+
 Devices = dict[str, Guest]
 """The devices of a machine by their keys."""
 
@@ -90,6 +92,9 @@ def _add_machine(network: Network, saved: SavedMachine) -> Devices:
     devices = _create_devices(network, machine, saved)
     if isinstance(machine, Node):
         _replace_databases(machine, saved.databases)
+        if NORTHD in saved.stopped_daemons:
+            # It must not compile the changes that were waiting for it. The other daemons have to run once, to rebuild the hosts.
+            machine.stop(NORTHD)
     return devices
 
 

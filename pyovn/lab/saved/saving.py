@@ -171,6 +171,8 @@ def _lost_in_daemons(node: Node) -> Iterator[str]:
                 yield f"the database {name} on {node.name}"
     if not node.vswitchd.running:
         return
+    if not node.ovn_controller.running:
+        yield f"the flows of {node.name} as its stopped ovn-controller left them"
     integration_bridge = node.ovn_controller.settings.get("ovn-bridge", "br-int")
     for bridge in node.switch.applied.bridges:
         if bridge != integration_bridge and _has_own_flows(node, bridge):
