@@ -18,7 +18,7 @@ DIVISOR = 100
 BOUNDS = {
     "pyovn.core.caches": ("MIN_REMOVED", "MAX_LONG_TEXT"),
     "pyovn.core.stopwatch": ("WINDOW",),
-    "pyovn.ovsdb.engine.history": ("MAX_COMMITS", "MAX_CHANGES", "MIN_BYTES"),
+    "pyovn.ovsdb.engine.history": ("MIN_BYTES",),
     "pyovn.ovsdb.data.value": ("REMEMBERED", "REMEMBERED_MEMBERS"),
     "pyovn.vswitch.datapath.rounds": ("FEW_IDS", "UNUSED_ID_S"),
 }

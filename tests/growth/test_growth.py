@@ -24,6 +24,7 @@ FURTHER_ROUNDS = 3
 MAX_BYTES = {
     CACHES: 1_000_000,
     "History": 2_000_000,
+    "Past": 1_000_000,
     "PortNumbers": 20_000,
     "SharedValues": 300_000,
     "Upcalls": 200_000,
