@@ -60,6 +60,7 @@ def add_markers(items, cache):
     """Add the markers `long`, `quick` and `compiled`, by which the targets of the Makefile select their tests."""
     not_quick = set(cache.get(NOT_QUICK, []))
     left_out = left_out_of_samples(items)
+    repeated = Counter()
     for item in items:
         function = function_of(item.nodeid)
         is_long = bool(item.get_closest_marker("long"))
@@ -78,9 +79,11 @@ def add_markers(items, cache):
 
         if is_essential:
             item.add_marker(pytest.mark.compiled)
-        elif function.startswith(OF_COMPILED_MODULES) and not is_long and function not in not_quick:
-            # `make test` has run these tests uncompiled, and CI has time to repeat only the quick ones.
-            item.add_marker(pytest.mark.compiled)
+        elif function.startswith(OF_COMPILED_MODULES) and not is_long:
+            # `make test` has run all of these cases uncompiled, so a slow function repeats only some.
+            if function not in not_quick or repeated[function] % SAMPLE_STEP == 0:
+                item.add_marker(pytest.mark.compiled)
+            repeated[function] += 1
 
 
 def has_no_compiled_test(file, root):
