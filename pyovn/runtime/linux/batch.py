@@ -10,13 +10,12 @@ from collections.abc import Sequence
 from functools import cache
 from itertools import accumulate
 
+from pyovn.runtime.libc import libc
+
 NUMBER = 64
 MAX_FRAME = 65536 + 128
 _BESIDE = 64
 _PLACES = [(number * MAX_FRAME, number * _BESIDE) for number in range(NUMBER)]
-
-_LIBC = ctypes.CDLL(None)
-"""Loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees."""
 
 
 class _Head(ctypes.Structure):
@@ -47,7 +46,7 @@ class Batch:
     """Preallocated buffers for `recvmmsg`."""
 
     def __init__(self) -> None:
-        self._receive = _LIBC.recvmmsg
+        self._receive = libc().recvmmsg
         self._room, self._beside = (mmap.mmap(-1, NUMBER * size, mmap.MAP_PRIVATE) for size in (MAX_FRAME, _BESIDE))
         at = [ctypes.addressof(ctypes.c_char.from_buffer(each)) for each in (self._room, self._beside)]
         self._pieces = (ctypes.c_size_t * (2 * NUMBER))(*(word for n in range(NUMBER) for word in (at[0] + n * MAX_FRAME, MAX_FRAME)))
@@ -84,7 +83,7 @@ class SendBatch:
     """Preallocated message headers for `sendmmsg`."""
 
     def __init__(self) -> None:
-        self._send = _LIBC.sendmmsg
+        self._send = libc().sendmmsg
         self._pieces = (ctypes.c_size_t * (2 * NUMBER))()
         self._words = memoryview(self._pieces).cast("B").cast("L")
         heads = (_Head(None, 0, ctypes.addressof(self._pieces) + 2 * n * _WORD, 1, None, 0, 0) for n in range(NUMBER))

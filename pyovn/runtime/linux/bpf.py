@@ -13,9 +13,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from pyovn.runtime.libc import libc
+
 Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
 
-_LIBC = ctypes.CDLL(None, use_errno=True)
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144
 _MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
@@ -42,7 +43,7 @@ def _call(command: int, layout: str, *values: int | bytes | Buffer | None) -> tu
         return -errno.ENOSYS, b""
     plain = [ctypes.addressof(value) if isinstance(value, ctypes.Array) else 0 if value is None else value for value in values]
     attributes = ctypes.create_string_buffer(struct.pack("=" + layout, *plain), _ATTRIBUTES_SIZE)
-    result: int = _LIBC.syscall(_SYSCALL, command, attributes, _ATTRIBUTES_SIZE)
+    result: int = libc().syscall(_SYSCALL, command, attributes, _ATTRIBUTES_SIZE)
     return (result if result >= 0 else -ctypes.get_errno()), attributes.raw
 
 

@@ -6,19 +6,11 @@ import errno
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import cache
-from typing import Any
+
+from pyovn.runtime.libc import libc
 
 OWN = "/proc/thread-self/ns/net"
 _CLONE_NEWNET = 0x40000000
-
-
-@cache
-def _libc() -> Any:
-    """Loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees."""
-    import ctypes
-
-    return ctypes.CDLL(None, use_errno=True)
 
 
 @contextmanager
@@ -29,7 +21,7 @@ def within(file: str) -> Iterator[None]:
         return
     import ctypes
 
-    setns = _libc().setns
+    setns = libc().setns
     if os.path.samefile(file, OWN):
         raise OSError(errno.EINVAL, "it is the host's network namespace")
     with open(OWN, "rb") as own, open(file, "rb") as other:

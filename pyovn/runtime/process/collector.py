@@ -12,10 +12,10 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable
-from functools import cache, partial
-from typing import Any
+from functools import partial
 
 from pyovn.core.machine import NEVER
+from pyovn.runtime.libc import libc
 
 YOUNG = 700
 """The number of new objects that triggers a collection."""
@@ -27,14 +27,6 @@ ones are freed.
 """
 MAX_SCANNED = 50_000
 """If a full collection leaves more objects than this, they are frozen."""
-
-
-@cache
-def _libc() -> Any:
-    """Loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees."""
-    import ctypes
-
-    return ctypes.CDLL(None)
 
 
 def limit_collections(*, is_urgent: bool = False) -> None:
@@ -101,6 +93,6 @@ class Collector:
 
 def trim() -> None:
     """Return free heap memory to the system, if the C library has `malloc_trim`."""
-    give_back = getattr(_libc(), "malloc_trim", None)
+    give_back = getattr(libc(), "malloc_trim", None)
     if give_back is not None:
         give_back(0)

@@ -5,26 +5,25 @@ from __future__ import annotations
 import ctypes
 import os
 
+from pyovn.runtime.libc import libc
+
 _MFD_CLOEXEC = 1
 _SYS_PIDFD_OPEN = 434
 """The system call number, which is the same on all Debian architectures except MIPS. glibc has a wrapper only since 2.36."""
-
-_LIBC = ctypes.CDLL(None, use_errno=True)
-"""Loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees."""
 
 
 def memfd_create(name: str) -> int:
     """The descriptor of a new anonymous file in memory."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
-    return _checked(_LIBC.memfd_create(name.encode(), _MFD_CLOEXEC))
+    return _checked(libc().memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
 def pidfd_open(pid: int) -> int:
     """A descriptor that becomes readable when a process ends; `ProcessLookupError` if there is no such process."""
     if hasattr(os, "pidfd_open"):
         return os.pidfd_open(pid)
-    return _checked(_LIBC.syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))))
+    return _checked(libc().syscall(*map(ctypes.c_long, (_SYS_PIDFD_OPEN, pid, 0))))
 
 
 def _checked(result: int) -> int:

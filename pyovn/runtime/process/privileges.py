@@ -11,6 +11,7 @@ import signal
 import struct
 from collections.abc import Iterable
 
+from pyovn.runtime.libc import libc
 from pyovn.runtime.process.pidfile import DaemonError
 
 CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN = 10, 12, 13, 21
@@ -34,10 +35,8 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
     """Change to user `USER[:GROUP]`. Of the process's current capabilities, only those in `capabilities` are kept."""
     import ctypes
 
-    libc = ctypes.CDLL(None, use_errno=True)
-
     def call(name: str, *arguments: object) -> None:
-        if getattr(libc, name)(*arguments):
+        if getattr(libc(), name)(*arguments):
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
     uid, gid = ids_of(user)
@@ -64,7 +63,7 @@ def end_with_parent() -> None:
     """Have the kernel kill this process when its parent ends."""
     import ctypes
 
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, *map(ctypes.c_ulong, (signal.SIGKILL, 0, 0, 0)))
+    libc().prctl(PR_SET_PDEATHSIG, *map(ctypes.c_ulong, (signal.SIGKILL, 0, 0, 0)))
 
 
 def raise_open_files_limit() -> None:
