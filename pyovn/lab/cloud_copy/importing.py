@@ -7,9 +7,7 @@ from types import ModuleType
 from zlib import crc32
 
 from pyovn.cli.copies import scratch
-from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.network.outside_model import Outside
-from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.defaults import whole_outside
 from pyovn.lab.cloud_copy.network import CENTRAL_ADDRESS, CloudCopy
 from pyovn.lab.mistake import Mistake
@@ -17,7 +15,6 @@ from pyovn.lab.saved.file import FORMAT, VERSION, SavedCopy, SavedLab, SavedMach
 from pyovn.lab.saved.loading import seed_for, start_saved
 from pyovn.lab.switches import rows_of
 from pyovn.ovsdb.change import Change
-from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.foreign import RECORD
 from pyovn.ovsdb.operation import Insert, Named, Operation, Update, by_uuid
 from pyovn.ovsdb.storage.record import snapshot
@@ -49,10 +46,7 @@ def copy_cloud(northbound: Iterable[Change], southbound: Sequence[Change] | None
         raise Mistake(f"the databases do not fit this release: {str(error).partition(': ')[2]}") from None
     if southbound is None:
         _invent_hosts(copy)
-    stores = Local(copy.northbound()), Local(copy.southbound())
-    for store in stores:
-        store.close()
-    copy.adopt(whole_outside(ReadNetwork(*map(fetch_in, stores), outside=stated)))
+    copy.adopt(whole_outside(copy.read_databases()))
     copy.dormant_datapaths.update(rows_of(copy.southbound(), sb.DatapathBinding))
     copy.progress = progress
     copy.begin()

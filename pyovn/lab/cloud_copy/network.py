@@ -89,10 +89,7 @@ class CloudCopy(Network):
     def begin(self) -> None:
         """Learn the cloud's hosts and names from the databases, and build its physical networks unless they were saved."""
         self._find_dormant_hosts()
-        stores = Local(self.northbound()), Local(self.southbound())
-        for store in stores:
-            store.close()
-        self._read = ReadNetwork(*map(fetch_in, stores), outside=self.outside)
+        self._read = self.read_databases()
         ports = [port.logical_port for port in self._layout().ports.values() if port.type in MACHINE_TYPES]
         readable = readable_names(self._read, ports)
         taken = {*self.nodes, *self.dormant_hosts, *ports}
@@ -105,6 +102,13 @@ class CloudCopy(Network):
         layout = self._layout()
         for vm in self.vms.values():
             _serve_as_backend(layout, vm)
+
+    def read_databases(self) -> ReadNetwork:
+        """The diagnostics' view of the copy's databases."""
+        stores = Local(self.northbound()), Local(self.southbound())
+        for store in stores:
+            store.close()
+        return ReadNetwork(*map(fetch_in, stores), outside=self.outside)
 
     def _find_dormant_hosts(self) -> None:
         started = {node.ovn_controller.settings.get("system-id") for node in self.nodes.values()}
