@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 from functools import cache
-from typing import Any
+
+# The CNI plugin imports this module, and starts faster without `typing`.
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
 
 
 @cache
