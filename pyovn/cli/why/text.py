@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
+from pyovn.cli.why.scope import scope_lines, table_scope_lines
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer, Hop, Verdict
@@ -27,7 +28,6 @@ _VERDICTS = {
     Verdict.UNKNOWN: "unknown",
     Verdict.NO: "no",
 }
-_SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
 def as_text(lines: Iterable[str]) -> str:
@@ -65,12 +65,7 @@ def answer_lines(answer: Answer) -> Iterator[str]:
     yield f"{_VERDICTS[answer.verdict]}: {answer.sentence}"
     yield ""
     yield from _details(answer)
-    if answer.verdict is Verdict.YES:
-        yield from _scope(answer.unchecked)
-
-
-def _scope(unchecked: str) -> list[str]:
-    return [_SCOPE, f"  {'':8} {unchecked}"] if unchecked else [_SCOPE]
+    yield from scope_lines(answer)
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
@@ -146,7 +141,7 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
         yield ""
         yield from example_lines(answer.example)
     if answer.reached:
-        yield from ("", *_scope(answer.unchecked))
+        yield from ("", *table_scope_lines(answer))
 
 
 def _zone_lines(title: str, gaps: Sequence[str], *, everything: bool) -> Iterator[str]:

@@ -6,6 +6,7 @@ from enum import Enum
 
 from pyovn.catalogue.evidence import Row
 from pyovn.core.value import Value
+from pyovn.diagnostics.explain.probe_result import ProbeResult
 
 NOT_ALWAYS = "not always: "
 """Begins a note about a load balancer backend or an ECMP route that fails while others work."""
@@ -108,6 +109,8 @@ class Answer(Value, frozen=True):
     """If several availability zones were given, the one that has the row and needs the fix."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
+    probe: ProbeResult | None = None
+    """With `--probe`, the packets that were sent and their outcome."""
 
     @property
     def reached(self) -> bool:
