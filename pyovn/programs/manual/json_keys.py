@@ -15,6 +15,7 @@ from pyovn.cli.why.history_text import History, Transaction, WithHistory
 from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
+from pyovn.diagnostics.explain.probe_result import ProbeResult
 from pyovn.diagnostics.explain.result import Answer, Hop, Verdict
 from pyovn.diagnostics.policy.consequences import Consequences, FlowChange, NewProblem
 from pyovn.diagnostics.policy.dependencies import Dependency
@@ -34,6 +35,7 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
 _NESTED: dict[type, str] = {
     Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change", FlowChange: "flow change",
     NewProblem: "new problem", Dependency: "dependency", Finding: "problem", History: "history", Transaction: "transaction",
+    ProbeResult: "probe",
 }  # fmt: skip
 """The names of the objects inside the outputs."""
 _OTHER_TYPES: dict[type, str] = {str: "string", int: "number", bool: "boolean", NoneType: "null", object: "object", Answer: "answer"}
