@@ -4,5 +4,6 @@
     python -m tests.diagnostics.benchmark sum results.jsonl
 
 A seed chooses a working network (`sites.py`), on which many mistakes are made (`generate.py`), each in a fork of the process. A mistake
-is kept if it breaks a connection in the lab. `trial.py` then runs the tools as a user does, and `score.py` judges their output.
+is kept if it breaks a connection in the lab. `harmless.py` then commits a few other transactions, `trial.py` runs the tools as a user
+does, with and without the log, and `score.py` judges their output. Set `PYTHONHASHSEED=0` to get the same mistakes in each run.
 """

@@ -1,15 +1,17 @@
-"""The command line: `run FIRST:END [MISTAKES_FOR_EACH_SEED]`, `sum FILE...`, or `replay FILE SEED NUMBER [COMMAND...]`."""
+"""The command line: `run FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]`, `sum FILE...`, or `replay FILE SEED NUMBER [COMMAND...]`."""
 
 from __future__ import annotations
 
 import gc
+import importlib
 import json
 import logging
+import pkgutil
 import sys
 from pathlib import Path
 
 from tests.diagnostics.benchmark import sites, tools
-from tests.diagnostics.benchmark.forks import in_fork
+from tests.diagnostics.benchmark.forks import Crash, in_fork
 from tests.diagnostics.benchmark.generate import Mistake
 from tests.diagnostics.benchmark.score import summary
 from tests.diagnostics.benchmark.trial import Trial
@@ -17,12 +19,35 @@ from tests.diagnostics.benchmark.trial import Trial
 MISTAKES_FOR_EACH_SEED = 32
 
 
-def _run(seed: int, count: int) -> None:
+def _import_tools() -> None:
+    """Import the modules that the tools load on demand, which each fork would otherwise import again."""
+    for name in ("pyovn.cli.why", "pyovn.cli.nbctl", "pyovn.diagnostics"):
+        for module in pkgutil.walk_packages(importlib.import_module(name).__path__, f"{name}."):
+            importlib.import_module(module.name)
+
+
+def _run_seed(seed: int, count: int) -> int:
+    """Print the records of one seed. Returns the number of its mistakes."""
     gc.enable()
     trial = Trial(sites.build(seed), seed)
     print(json.dumps(trial.prepare()), flush=True)
+    kept = 0
     for case in trial.cases(count):
         print(json.dumps(case), flush=True)
+        kept += 1
+    return kept
+
+
+def _run(seeds: range, count: int = MISTAKES_FOR_EACH_SEED, total: int = sys.maxsize) -> None:
+    """Run the seeds, until one of them has brought the number of mistakes to `total`."""
+    _import_tools()
+    for seed in seeds:
+        try:
+            total -= in_fork(_run_seed, seed, count, limit_s=0)
+        except Crash as crash:
+            print(json.dumps({"seed": seed, "crash": str(crash)}), flush=True)
+        if total <= 0:
+            return
 
 
 def _read(names: list[str]) -> list[dict]:
@@ -34,6 +59,9 @@ def _replay(case: dict, commands: list[str]) -> None:
     trial = Trial(sites.build(case["seed"]), case["seed"])
     trial.prepare()
     trial.make(Mistake(**case["mistake"]))
+    for command in case["harmless"]:
+        trial.site.lab.must(trial.site.centrals[case["mistake"]["host"]], command)
+    trial.site.lab.wait(0.3)
     host = case["why"]["host"]
     for command in (
         f"pyovn why --no-preview --outside={tools.OUTSIDE_FILE}{tools.remotes(trial.site, host)} {case['question']}",
@@ -47,8 +75,7 @@ def main(action: str, *words: str) -> None:
     gc.set_threshold(100_000)
     logging.getLogger().addHandler(logging.NullHandler())
     if action == "run":
-        for seed in range(*map(int, words[0].split(":"))):
-            in_fork(_run, seed, int(words[1]) if words[1:] else MISTAKES_FOR_EACH_SEED, limit_s=0)
+        _run(range(*map(int, words[0].split(":"))), *map(int, words[1:]))
     elif action == "sum":
         print(*summary(_read(list(words))), sep="\n")
     else:

@@ -8,7 +8,7 @@ import pickle
 import signal
 import traceback
 
-LIMIT_S = 30
+LIMIT_S = 120
 """The CPU time of one fork."""
 
 

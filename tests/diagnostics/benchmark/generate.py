@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_interface
 from random import Random
 from shlex import quote
 from typing import NamedTuple
+from uuid import UUID
 
 from pyovn.ovsdb.row import table_schema
 from pyovn.schemas import nb_settings, vswitch, vswitch_settings
@@ -16,6 +17,18 @@ from pyovn.schemas.setting import Choice, Flag, settings_of
 from tests.diagnostics.benchmark.site import Site
 
 HOST_KINDS = ("host: power or daemon", "host: uplink", "host: setting", "host: interface")
+ADDED_KINDS = ("added: row", "added: member", "added: option")
+SLIPPED_COLUMNS = {
+    "Logical_Router_Static_Route": ("ip_prefix", "nexthop"),
+    "Logical_Router_Policy": ("match", "nexthops"),
+    "NAT": ("external_ip", "logical_ip"),
+    "Load_Balancer": ("vips",),
+    "ACL": ("match",),
+}
+"""The tables whose rows are copied, and the columns in one of which the copy differs."""
+EXTENDED_COLUMNS = {"Logical_Router_Port": "networks", "Logical_Switch_Port": "addresses"}
+"""The sets that get a further member."""
+WITH_OPTIONS = ("Logical_Router", "Logical_Router_Port", "NAT", "Logical_Switch", "Load_Balancer")
 WITHOUT_TRAFFIC = {"Connection", "SSL", "Meter", "Meter_Band", "Copp", "DNS", "DHCP_Options"}
 """Tables on which the connections of a VM with a static address do not depend."""
 NOT_CONFIGURATION = re.compile(r"external_ids|.*_cfg.*|up|status|dynamic_addresses|tag|log|severity|meter|label|dhcpv._options|copp")
@@ -30,7 +43,7 @@ LENGTHS = {"0": ("8", "24"), "16": ("24", "32"), "24": ("16", "28", "30", "32"),
 
 class Mistake(NamedTuple):
     kind: str
-    """The table, or one of `HOST_KINDS`."""
+    """The table, or one of `HOST_KINDS` or `ADDED_KINDS`."""
     what: str
     """The operation and the column, such as `clear addresses`."""
     host: str
@@ -89,22 +102,45 @@ class Generator:
 
     def kinds(self) -> list[str]:
         tables = {name for tables in self.zones.values() for name, rows in tables.items() if rows}
-        return [*sorted(tables - WITHOUT_TRAFFIC), *HOST_KINDS]
+        return [*sorted(tables - WITHOUT_TRAFFIC), *HOST_KINDS, *ADDED_KINDS]
 
     def draw(self, kind: str) -> Mistake | None:
         """A mistake of a kind; None if the drawn operation does not apply to the drawn row."""
         if kind in HOST_KINDS:
             return self._on_host(kind, self.random.choice(list(self.site.centrals)))
-        central = self.random.choice([central for central, tables in self.zones.items() if tables[kind]])
-        row = self.random.choice(sorted(self.zones[central][kind].values(), key=lambda row: (names_of(row)[1:], row.uuid)))
-        (operation,) = self.random.choices((self._delete, self._clear, self._remove, self._replace, self._set), (2, 2, 2, 7, 1))
+        if kind == "added: row":
+            return self._in_table(kind, SLIPPED_COLUMNS, self._copy)
+        if kind == "added: member":
+            return self._in_table(kind, EXTENDED_COLUMNS, self._extend)
+        if kind == "added: option":
+            return self._in_table(kind, WITH_OPTIONS, self._set)
+        operations = (self._delete, self._clear, self._remove, self._replace, self._set)
+        (operation,) = self.random.choices(operations, (2, 2, 2, 7, 1))
+        return self._in_table(kind, [kind], operation)
+
+    def _in_table(self, kind: str, tables, operation) -> Mistake | None:
+        """Apply an operation to a random row of one of the tables."""
+        places = [(central, table) for central, zone in self.zones.items() for table in tables if zone[table]]
+        if not places:
+            return None
+        central, table = self.random.choice(places)
+        rows = sorted(self.zones[central][table].values(), key=lambda row: (names_of(row)[1:], row.uuid))
+        row = self.random.choice(rows)
         change = operation(row, self.zones[central])
         if change is None:
             return None
-        holders = [holder for holder, _, is_weak in self.referrers[row.uuid] if not is_weak or holder.__table__ != "Port_Group"]
+        what, command = change
+        holders = self.holders(row.uuid)
         parents = tuple(name for holder in holders for name in names_of(holder)[:2])
         own = names_of(row) + (("NB_Global",) if kind == "NB_Global" else ())
-        return Mistake(kind, change[0], central, f"ovn-nbctl {change[1]}", own, parents, self._near(row, holders, change[1], central))
+        near = self._near(row, holders, command, central)
+        if kind == "added: row":
+            own = (command.split()[0].removeprefix("--id="),)
+        return Mistake(kind, what, central, f"ovn-nbctl {command}", own, parents, near)
+
+    def holders(self, uuid: str) -> list:
+        """The parents of a row: the rows that refer to it, except for the groups of a port."""
+        return [holder for holder, _, is_weak in self.referrers[uuid] if not is_weak or holder.__table__ != "Port_Group"]
 
     def _near(self, row, holders, command, central) -> tuple[str, ...]:
         rows = {uuid: each for table in self.zones[central].values() for uuid, each in table.items()}
@@ -175,6 +211,51 @@ class Generator:
             return None
         setting = self.random.choice(self.random.choice([each for each in choices if each]))
         return f"set {setting.partition('=')[0]}", f"set {row.__table__} {row.uuid} {quote(setting)}"
+
+    def _copy(self, row, tables):
+        """Add a copy of a row beside it, with a slip in one column."""
+        values = {name: getattr(row, name) for name in _columns(row) if name not in ("name", "bfd", "health_check")}
+        values = {name: value for name, value in values.items() if members(value)}
+        candidates = [name for name in SLIPPED_COLUMNS[row.__table__] if name in values]
+        if not candidates or not self.referrers[row.uuid]:
+            return None
+        name = self.random.choice(candidates)
+        values[name] = self._slipped(values[name], (row.__table__, name))
+        if "priority" in values:
+            values["priority"] += self.random.choice((0, 1))
+        if name == "nexthop" and self.random.random() < 0.5:
+            values["ip_prefix"] = self._subnet_like(row.ip_prefix, tables)
+        if row.__table__ == "Load_Balancer":
+            values["name"] = f"{row.name}-new"
+        uuid = UUID(int=self.random.getrandbits(128), version=4)
+        settings = [quote(each) for column, value in values.items() for each in _assignments(column, value)]
+        commands = [f"--id={uuid} create {row.__table__} {' '.join(settings)}"]
+        for holder, column, _ in self.referrers[row.uuid]:
+            commands.append(f"add {holder.__table__} {holder.uuid} {column} {uuid}")
+        return f"copy {row.__table__} with other {name}", " -- ".join(commands)
+
+    def _subnet_like(self, prefix: str, tables) -> str:
+        """A subnet of the network in the address family of a prefix."""
+        networks = [each for port in tables["Logical_Router_Port"].values() for each in port.networks]
+        subnets = sorted({str(ip_interface(each).network) for each in networks if (":" in each) == (":" in prefix)})
+        return self.random.choice(subnets or [prefix])
+
+    def _slipped(self, value, column):
+        if isinstance(value, dict):
+            return {key: self._slip(each, column) for key, each in value.items()}
+        return self._slip(members(value)[0], column)
+
+    def _extend(self, row, tables):
+        """Add a member to a set: one that another row has, or a slipped copy of any."""
+        name = EXTENDED_COLUMNS[row.__table__]
+        known = sorted(member for other in tables[row.__table__].values() for member in getattr(other, name))
+        models = [each for each in known if "." in each or ":" in each]
+        if not models:
+            return None
+        member = self.random.choice(models)
+        if member in getattr(row, name) or self.random.random() < 0.5:
+            member = self._slip(member, None)
+        return f"add {name}", f"add {row.__table__} {row.uuid} {name} {quote(_text(member))}"
 
     def _other(self, old, base, tables, column):
         """A plausible other value for an atom."""
@@ -254,6 +335,13 @@ class Generator:
 
 def _columns(row) -> dict:
     return {name: column for name, column in table_schema(type(row)).columns.items() if not NOT_CONFIGURATION.fullmatch(name)}
+
+
+def _assignments(column: str, value) -> list[str]:
+    """The arguments of `create` that give a column this value."""
+    if isinstance(value, dict):
+        return [f"{column}:{_text(key)}={_text(each)}" for key, each in value.items()]
+    return [f"{column}={_text(value)}"]
 
 
 def _unset(settings, given) -> list[str]:

@@ -6,8 +6,7 @@ from collections import Counter
 import pytest
 
 from pyovn.schemas import nb
-from tests.diagnostics.benchmark import sites, tools
-from tests.diagnostics.benchmark.score import marks
+from tests.diagnostics.benchmark import score, sites, tools
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe
 from tests.diagnostics.benchmark.trial import Trial
 from tests.diagnostics.test_catalogue import lab_with, pings
@@ -19,13 +18,19 @@ COUNT = 8
 
 @pytest.mark.parametrize("seed", [15])
 def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
-    trial = Trial(sites.build(seed), seed)
+    trial = Trial(sites.build(seed), seed, other_tools_step=1)
     unchanged = trial.prepare()
     assert unchanged["working"] and not unchanged["alarms"] and not unchanged["wrong"]
     cases = list(trial.cases(COUNT))
-    counts = Counter(name for case in cases for name in marks(case))
-    assert len(cases) == COUNT and not [name for name in counts if name.startswith(("wrong", "harmful", "crash", "raw"))], cases
-    assert counts["named"] >= COUNT - 2 and counts["restored"] >= 3, counts
+    assert len(cases) == COUNT
+    common = Counter(name for case in cases for name in score.common_marks(case))
+    assert not common.keys() & {score.CRASH, score.WRONG_VERDICT, score.OTHER_HARM}, cases
+    without_log = Counter(name for case in cases for name in score.marks(case, score.without_log(case)))
+    with_log = Counter(name for case in cases for name in score.marks(case, score.with_log(case)))
+    for counts in (without_log, with_log):
+        assert not counts.keys() & {score.HARM, score.RAW_FLOW}, cases
+    assert without_log[score.NAMED] >= 4 and without_log[score.EXACT] >= 2, without_log
+    assert with_log[score.NAMED] >= 6 and with_log[score.EXACT] >= 4, with_log
 
 
 @pytest.mark.xfail(strict=True, reason="without a complete segment, an address that no row has is assumed to be a machine outside")

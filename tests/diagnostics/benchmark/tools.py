@@ -15,7 +15,10 @@ from tests.diagnostics.reach.zones import AllZones
 
 _PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b)[A-Z][A-Z_]+[46]?(?![\w-])")
 _PROGRAMS = ("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl ", "ovn-ctl ", "ovs-ctl ", "ip ", "systemctl ", "pyovn undo ")
-_KEPT = ("sentence", "row", "remedy", "notes", "advice", "owner", "effect", "opens", "closes", "missing", "changes", "history", "way")
+_KEPT = (
+    *("sentence", "row", "remedy", "guesses", "blanks", "suggestion", "notes", "advice", "owner"),
+    *("effect", "opens", "closes", "missing", "changes", "history", "way"),
+)
 
 
 class Finding(NamedTuple):
@@ -26,6 +29,8 @@ class Finding(NamedTuple):
     text: str
     fix: str
     is_error: bool = True
+    guesses: tuple[str, ...] = ()
+    blanks: tuple[str, ...] = ()
 
 
 def why_on(site: Site, probe: Probe, host: str, options: str = "--no-preview", *, is_described: bool = True) -> dict:
@@ -38,6 +43,23 @@ def why_on(site: Site, probe: Probe, host: str, options: str = "--no-preview", *
     return _summary(json.loads(outcome.out), host)
 
 
+def reads_log_itself(site: Site) -> bool:
+    """Whether `pyovn why` has `--no-history`. Earlier releases read the log only with `--history`."""
+    central = next(iter(site.centrals.values()))
+    outcome = site.lab.sh(central, "pyovn why --no-history --no-preview nobody nobody")
+    return "no-history" not in outcome.err
+
+
+def why_with_history(site: Site, probe: Probe, host: str) -> dict | None:
+    """The answer of `--history`, with its first cause under `cause`, and its fix. None if it names no transaction."""
+    answer = why_on(site, probe, host, "--history --no-preview")
+    history = answer.get("history", {})
+    if not history.get("causes"):
+        return None
+    found = {"verdict": answer["verdict"], "host": host, "sentence": answer["sentence"], "cause": history["causes"][0]}
+    return found | {key: history[key] for key in ("remedy", "owner", "advice", "changes") if history.get(key)}
+
+
 def why_in_all_zones(site: Site, probe: Probe) -> dict:
     """The answer from copies of the databases of all zones."""
     centrals = list(dict.fromkeys(site.centrals.values()))
@@ -48,7 +70,8 @@ def why_in_all_zones(site: Site, probe: Probe) -> dict:
         return {"verdict": "refused", "host": centrals[0], "sentence": str(error)}
     if answer is None:
         return {"verdict": "refused", "host": centrals[0], "sentence": f"there is no {words[0]}"}
-    return _summary(json.loads(as_json(answer)), next((each for each in centrals if each in answer.zone), centrals[0]))
+    host = next((each for each in centrals if each in answer.zone), centrals[0])
+    return _summary(json.loads(as_json(answer)), host) | {"all_zones": True}
 
 
 def _summary(found: dict, host: str) -> dict:
@@ -101,12 +124,22 @@ def _points_to_host(answer: dict) -> bool:
 
 
 def has_command(answer: dict) -> bool:
-    return bool(answer.get("remedy")) and all(map(is_command, answer["remedy"]))
+    if answer.get("blanks") or not answer.get("remedy"):
+        return False
+    return all(map(is_command, answer["remedy"]))
+
+
+def has_placeholder(fix: str) -> bool:
+    return bool(_PLACEHOLDER.search(fix.partition("  # ")[0]))
+
+
+def _labels(entry: dict) -> dict:
+    return {key: tuple(entry.get(key) or ()) for key in ("guesses", "blanks")}
 
 
 def problems(site: Site, central: str) -> list[Finding]:
     found = json.loads(site.lab.sh(central, "pyovn problems --json").out)["problems"]
-    return [Finding("problems", central, each["text"], each["fix"] or "", each["severity"] == "error") for each in found]
+    return [Finding("problems", central, each["text"], each["fix"] or "", each["severity"] == "error", **_labels(each)) for each in found]
 
 
 def doctor(site: Site, host: str) -> list[Finding]:
@@ -114,13 +147,12 @@ def doctor(site: Site, host: str) -> list[Finding]:
     if not outcome.out:
         return [Finding("doctor", host, outcome.err.strip(), "")] if site.lab.nodes[host].running else []
     faults = [fault for check in json.loads(outcome.out)["checks"] for fault in check["faults"]]
-    return [Finding("doctor", host, fault["problem"], fault["fix"]) for fault in faults]
+    return [Finding("doctor", host, fault["problem"], fault["fix"], **_labels(fault)) for fault in faults]
 
 
 def is_command(fix: str) -> bool:
     """Whether a fix can be run in the lab as it is printed. A cloud's own commands cannot."""
-    command = fix.partition("  # ")[0]
-    return command.startswith(_PROGRAMS) and not _PLACEHOLDER.search(command)
+    return fix.startswith(_PROGRAMS) and not has_placeholder(fix)
 
 
 def run_fix(site: Site, fix: str, host: str) -> str:

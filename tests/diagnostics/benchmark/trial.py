@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from random import Random
 
 from pyovn.schemas import sb
-from tests.diagnostics.benchmark import tools
+from tests.diagnostics.benchmark import harmless, rows, tools
 from tests.diagnostics.benchmark.forks import Crash, in_fork
-from tests.diagnostics.benchmark.generate import HOST_KINDS, Generator, Mistake, names_of
+from tests.diagnostics.benchmark.generate import ADDED_KINDS, HOST_KINDS, Generator, Mistake
 from tests.diagnostics.benchmark.site import Probe, Site
 
 WORKING, BLOCKED, MAX_TRIED = 24, 12, 50
@@ -19,22 +19,30 @@ NEAR, WATCHED, WATCHED_BLOCKED = 3, 6, 2
 """The connections that are probed after a mistake, and the working and the blocked ones that are probed after a fix."""
 MAX_SHARE, HOST_SHARE = 1 / 8, 1 / 20
 """The largest share of one table in the kept mistakes of a site, and that of each kind of fault on a host."""
-MAX_ATTEMPTS = 3
+MAX_ATTEMPTS = 4
 """The mistakes that are made for each one that is wanted."""
+ADDED_WEIGHT = 0.3
+"""The least weight with which the kinds that add something are drawn. Few of them break anything, but real networks have many."""
 MAX_ROUNDS = 4
 """How often a user asks again after a fix that was not enough."""
-HISTORY_STEP, PREVIEW_STEP = 12, 40
-"""One in so many mistakes is also asked with `--history`, or with the test of the fix. Both take seconds."""
+PREVIEW_STEP = 40
+"""One in so many mistakes is asked with the test of the fix even if the untested fix is good. The test takes seconds."""
+OTHER_TOOLS_STEP = 3
+"""One in so many mistakes is also shown to `problems` and `doctor`, and asked without the description of the outside."""
 
 
 class Trial:
-    def __init__(self, site: Site, seed: int) -> None:
+    def __init__(self, site: Site, seed: int, other_tools_step: int = OTHER_TOOLS_STEP) -> None:
         self.site, self.seed, self.random = site, seed, Random(seed)
         self.working: dict[Probe, set[str]] = {}
         """The names and addresses on the path of each working connection."""
         self.blocked: list[Probe] = []
         self.findings: set[tools.Finding] = set()
         self.generator = None
+        self.other_tools_step = other_tools_step
+        self.reads_log_itself = False
+        self.configuration = None
+        """The configuration of the unchanged network."""
 
     def prepare(self) -> dict:
         """Choose the connections, and run the tools on the unchanged network."""
@@ -50,8 +58,7 @@ class Trial:
             answer = tools.why(site, probe, on_hosts=False)
             if answer["verdict"] == "no":
                 wrong.append(f"{site.question(probe, answer['host'])}: {answer['sentence']}")
-            else:
-                self.working[probe] = self._words(probe, answer)
+            self.working[probe] = self._words(probe, answer)
         del self.blocked[BLOCKED:]
         site.settle(1)
         self.findings = set(self._findings(list(site.centrals)))
@@ -62,8 +69,11 @@ class Trial:
             if (answer := tools.why(site, probe, on_hosts=True))["verdict"] == "yes":
                 wrong.append(f"{site.question(probe, answer['host'])}: {answer['sentence']}")
         self.generator = Generator(site, self.random)
+        self.reads_log_itself = in_fork(tools.reads_log_itself, site)
+        self.configuration = rows.configuration(site)
         alarms = sorted(f"{each.tool}: {each.text}" for each in self.findings if each.is_error)
-        return {"seed": self.seed, "network": site.kind, "working": len(self.working), "alarms": alarms, "wrong": wrong}
+        record = {"seed": self.seed, "network": site.kind, "working": len(self.working), "alarms": alarms, "wrong": wrong}
+        return record | {"reads_log_itself": self.reads_log_itself}
 
     def _shuffled(self) -> list[Probe]:
         """The candidates in an order in which each target, and each sort of sender, comes early."""
@@ -89,11 +99,11 @@ class Trial:
 
     def cases(self, count: int) -> Iterator[dict]:
         """The records of up to `count` kept mistakes. No kind gets more than its share, and one that rarely breaks anything is rarely
-        drawn.
+        drawn. The tools have no say in which mistakes are kept, except that the paths of `why` choose the connections to probe.
         """
         kinds, seen, kept, tried = self.generator.kinds(), set(), Counter(), Counter()
         while kinds and self.working and kept.total() < count and len(seen) < count * MAX_ATTEMPTS:
-            (kind,) = self.random.choices(kinds, [((kept[each] + 0.5) / (tried[each] + 1)) ** 2 for each in kinds])
+            (kind,) = self.random.choices(kinds, [_weight(each, kept[each], tried[each]) for each in kinds])
             drawn = (self.generator.draw(kind) for _ in range(30))
             mistake = next((each for each in drawn if each and (each.host, each.command) not in seen), None)
             if mistake:
@@ -149,50 +159,91 @@ class Trial:
         probe = next((each for each in nearest[:NEAR] if not site.works(each)), None)
         if probe is None:
             return None
-        answer = tools.why(site, probe, on_hosts=True)
-        record = {"question": site.question(probe, site.centrals[answer["host"]]), "why": answer, "deleted": self._deleted(mistake)}
-        record["undescribed"] = tools.why_on(site, probe, answer["host"], is_described=False)["verdict"]
+        record = rows.changed_by(mistake, site, self.generator)
+        record["harmless"] = harmless.follow(site, mistake, random)
         other = random.choice([each for each in nearest[:WATCHED] if each != probe] or [probe])
+        watched = self._watched(probe, nearest, random)
+        is_tested = random.randrange(PREVIEW_STEP) == 0
+        has_other_tools = random.randrange(self.other_tools_step) == 0
+
+        answer = tools.why(site, probe, on_hosts=True)
+        record["question"] = site.question(probe, site.centrals[answer["host"]])
         if site.works(other) and (second := tools.why(site, other, on_hosts=False))["verdict"] == "no" and site.works(other):
             record["wrong_no"] = f"{site.question(other, second['host'])}: {second['sentence']}"
-        hosts = list(dict.fromkeys([site.centrals[mistake.host], mistake.host]))
-        findings = [each for each in self._findings(hosts) if each not in self.findings]
-        record["findings"] = [each._asdict() for each in findings]
-        watched = [*nearest[: WATCHED // 2], *random.sample(nearest, min(len(nearest), WATCHED // 2))]
-        watched += sorted(self.blocked, key=lambda each: (each.sender != probe.sender) + (each.address != probe.address))[:WATCHED_BLOCKED]
-        watched = list(dict.fromkeys(watched))
         site.forget_megaflows()
-        record |= self._fixes_of_why(mistake, probe, answer, watched, is_tested=random.randrange(PREVIEW_STEP) == 0)
-        others = [each for each in findings if tools.is_command(each.fix) and each.fix not in answer.get("remedy", ())]
-        if others:
-            finding = random.choice(others)
-            record["other_fix"] = finding._asdict() | self._judged(mistake, probe, {"remedy": [finding.fix], "host": finding.host}, watched)
-        if mistake.kind not in HOST_KINDS and random.randrange(HISTORY_STEP) == 0:
-            record["history"] = tools.why_on(site, probe, mistake.host, "--history --no-preview").get("history", {})
-        answer.pop("way", None)
+        record |= self._answers(mistake, probe, answer, watched, is_tested=is_tested)
+        if has_other_tools:
+            record["undescribed"] = tools.why_on(site, probe, answer["host"], is_described=False)["verdict"]
+            record |= self._other_tools(mistake, probe, answer, watched, random)
         return record
 
-    def _deleted(self, mistake: Mistake) -> list[str]:
-        """The UUIDs and names of the rows that a mistake has deleted, such as the ports of a router."""
-        central = self.site.centrals[mistake.host]
-        now, before = self.site.rows(central), self.generator.zones[central]
-        return [
-            name for table, rows in before.items() for uuid, row in rows.items() if uuid not in now[table] for name in names_of(row)[:2]
-        ]
+    def _watched(self, probe: Probe, nearest: list[Probe], random: Random) -> list[Probe]:
+        """The other connections, which a fix must neither close nor open."""
+        watched = [*nearest[: WATCHED // 2], *random.sample(nearest, min(len(nearest), WATCHED // 2))]
+        blocked = sorted(self.blocked, key=lambda each: (each.sender != probe.sender) + (each.address != probe.address))
+        return list(dict.fromkeys([*watched, *blocked[:WATCHED_BLOCKED]]))
 
-    def _fixes_of_why(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], *, is_tested: bool) -> dict:
-        """Try the untested fix. If that closes or opens other traffic, the fix that `why` prints after its own test decides."""
-        if not tools.has_command(answer):
-            return {}
-        result = self._judged(mistake, probe, answer, watched, rounds=MAX_ROUNDS)
-        if not (is_tested or result["closed"] or result["opened"]):
-            return {"fix": result}
-        tested = tools.why_on(self.site, probe, answer["host"], "")
-        found = {"untested_fix": result, "tested": {key: tested.get(key) for key in ("remedy", "effect", "opens", "closes", "advice")}}
-        if tools.has_command(tested):
-            found["fix"] = result if tested["remedy"] == result["commands"] else self._judged(mistake, probe, tested, watched)
-            found["fix"] = found["fix"] | {"opened": [each for each in found["fix"]["opened"] if not _is_listed(each, tested)]}
-        return found
+    def _other_tools(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], random: Random) -> dict:
+        """The new findings of `problems` and `doctor`, and the effect of one of their fixes."""
+        hosts = list(dict.fromkeys([self.site.centrals[mistake.host], mistake.host]))
+        findings = [each for each in self._findings(hosts) if each not in self.findings and harmless.NAME not in each.text]
+        record = {"findings": [each._asdict() for each in findings]}
+        runnable = [each for each in findings if tools.is_command(each.fix) and not each.blanks]
+        others = [each for each in runnable if each.fix not in answer.get("remedy", ())]
+        if others:
+            finding = random.choice(others)
+            proposal = {"remedy": [finding.fix], "host": finding.host, "guesses": finding.guesses}
+            record["other_fix"] = finding._asdict() | self._judged(mistake, probe, proposal, watched)
+        return record
+
+    def _answers(self, mistake: Mistake, probe: Probe, quick: dict, watched: list[Probe], *, is_tested: bool) -> dict:
+        """The answers of `why`, each with the effect of its fix: `why` has `--no-preview`, `full` has the test of the fix, and
+        `logged` may also read the log. The slower questions are asked only as long as there is no good fix.
+        """
+        results: dict[tuple, dict] = {}
+
+        def effect(proposal: dict, rounds: int) -> dict:
+            key = (proposal["host"], bool(proposal.get("guesses")), *proposal["remedy"])
+            if key not in results:
+                results[key] = self._judged(mistake, probe, proposal, watched, rounds)
+            return results[key]
+
+        def with_effects(answer: dict) -> dict:
+            found = {key: value for key, value in answer.items() if key not in ("way", "changes")}
+            if tools.has_command(answer):
+                fix = effect(answer, MAX_ROUNDS)
+                found["fix"] = fix | {"listed": [each for each in fix["opened"] if _is_listed(each, answer)]}
+            commands = answer.get("suggestion", {}).get("commands")
+            proposal = {"remedy": commands, "host": answer["host"], "guesses": ["a suggestion"]}
+            if tools.has_command(proposal):
+                found["suggested_fix"] = effect(proposal, 1)
+            return found
+
+        record = {"why": with_effects(quick)}
+        if _has_good_fix(record["why"]) and not is_tested:
+            return record
+        options = "--no-history" if self.reads_log_itself else ""
+        record["full"] = with_effects(tools.why_on(self.site, probe, quick["host"], options))
+        if _has_good_fix(record["full"]):
+            return record
+        if logged := self._with_log(probe, quick["host"]):
+            record["logged"] = with_effects(logged)
+        return record
+
+    def _with_log(self, probe: Probe, host: str) -> dict | None:
+        """Ask on the central nodes, which have the logs: first in the zone of `host`, then in those of both ends."""
+        fallback = None
+        for central in dict.fromkeys([self.site.centrals[host], *tools.zones_of(self.site, probe)]):
+            if not self.reads_log_itself:
+                if answer := tools.why_with_history(self.site, probe, central):
+                    return answer
+                continue
+            answer = tools.why_on(self.site, probe, central, "")
+            if tools.has_command(answer):
+                return answer
+            if central == host:
+                fallback = answer
+        return fallback
 
     def _judged(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int = 1) -> dict:
         """Run a fix in a fork, and compare the watched connections with their state without it."""
@@ -208,7 +259,9 @@ class Trial:
 
     def _fixed(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int):
         site, result = self.site, {"commands": [], "error": "", "restores": False, "closed": [], "opened": []}
+        result["is_guess"] = False
         for remaining in reversed(range(rounds)):
+            result["is_guess"] |= bool(answer.get("guesses"))
             for command in answer["remedy"]:
                 result["commands"].append(command)
                 result["error"] = result["error"] or tools.run_fix(site, command, answer["host"])
@@ -220,13 +273,23 @@ class Trial:
             result["then"] = answer["sentence"]
             if not tools.has_command(answer) or answer["remedy"][-1] in result["commands"]:
                 break
-        if mistake.kind not in HOST_KINDS and _values(site.rows(mistake.host)) == _values(self.generator.zones[mistake.host]):
+        result["is_exact"] = result["restores"] and rows.configuration(site) == self.configuration
+        if result["is_exact"]:
             return result, []
         return result, [site.works(each, 1 + (each in self.working)) for each in watched]
 
 
-def _values(tables: dict) -> set[str]:
-    return {repr(row) for rows in tables.values() for row in rows.values()}
+def _weight(kind: str, kept: int, tried: int) -> float:
+    weight = ((kept + 0.5) / (tried + 1)) ** 2
+    return max(weight, ADDED_WEIGHT) if kind in ADDED_KINDS else weight
+
+
+def _has_good_fix(answer: dict) -> bool:
+    """Whether an answer has a complete fix that rests on no guess, restores the traffic, and does no harm."""
+    fix = answer.get("fix")
+    if not fix or fix["is_guess"] or not fix["restores"]:
+        return False
+    return not fix["closed"] and fix["opened"] == fix["listed"]
 
 
 def _is_listed(question: str, answer: dict) -> bool:
