@@ -59,7 +59,7 @@ def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with
     ):
         type_in(node, install)
         assert set(node.sh(PROGRAMS).split()) ^ programs == {command}
-        assert f"(pyovn {__version__}" in node.sh("pyovn --version")
+        assert f"pyovn {__version__}" in node.sh("pyovn --version")
         for line, status, part in (*lines, ("pyovn doctor", 0, ""), ("ip link set vm2 down; pyovn doctor", 1, "vm2")):
             done = node.run(line)
             assert (done.returncode, part in done.stdout + done.stderr) == (status, True), (line, done.stdout, done.stderr)

@@ -6,8 +6,9 @@ from collections import defaultdict
 
 import pytest
 
+from pyovn import __version__
 from pyovn.lab import load
-from pyovn.programs.manual import json_keys, reader
+from pyovn.programs.manual import json_keys, reader, topics
 from pyovn.programs.manual.page import Entry, Heading
 from pyovn.programs.pyovn import run
 from tests.docs.pages import PAGES as MANUAL
@@ -18,6 +19,21 @@ from tests.programs.test_manual import PAGES
 @pytest.fixture(autouse=True)
 def pages_that_are_already_built(monkeypatch):
     monkeypatch.setattr(reader, "each_page", PAGES.values)
+
+
+def test_list_of_names_has_exactly_the_pages():
+    assert list(topics.MODULES) == [page.name for page in PAGES.values()]
+
+
+def test_version_begins_with_that_of_pyovn(capsys):
+    assert run(["--version"]) == 0
+    assert capsys.readouterr().out.startswith(f"pyovn {__version__}\ncompatible with OVN ")
+
+
+def test_unknown_topic_builds_no_page(monkeypatch):
+    monkeypatch.setattr(reader, "each_page", None)
+    monkeypatch.setattr(topics, "import_module", None)
+    assert run(["help", "zones"]) == 1
 
 
 def test_each_topic_that_the_manual_names_is_printed(capsys):
@@ -39,6 +55,7 @@ def test_page_has_the_words_of_all_its_entries_under_both_of_its_names(capsys):
     ("words", "message"),
     [
         (["alert"], "unknown topic 'alert'; did you mean alerts?"),
+        (["zones"], "unknown topic 'zones'; `pyovn help topics` lists them"),
         (["xyz"], "unknown topic 'xyz'; `pyovn help topics` lists them"),
         (["alerts", "checks"], "give one topic; `pyovn help topics` lists them"),
     ],

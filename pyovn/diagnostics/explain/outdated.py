@@ -50,7 +50,7 @@ def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) 
     return hosts & {network.host_of(end.port) for end in ends if end.port} if all(end.port for end in ends) else hosts
 
 
-def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int]) -> str:
+def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int], opening: str = "nothing shows that") -> str:
     """A line about those of the hosts for which nothing shows whether they are alive; empty if there are none."""
     unchecked = []
     for host in hosts:
@@ -58,7 +58,10 @@ def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int]) -> str:
         if chassis and runs_controller(chassis) and not is_alive(network, chassis.name) and host not in doubtful_hosts(network):
             unchecked.append(host)
     names = _names(network, unchecked)
-    return f"nothing shows that {some_of(names)} {'is' if len(names) == 1 else 'are'} alive; `{CHECK_COMMAND}` checks that" if names else ""
+    if not names:
+        return ""
+    verb = "is" if len(names) == 1 else "are"
+    return f"{opening} {some_of(names)} {verb} alive; `{CHECK_COMMAND}` checks that"
 
 
 def _names(network: ReadNetwork, hosts: Iterable[int]) -> list[str]:

@@ -168,7 +168,7 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
     incomplete = tuple(sorted({gap for part in parts for gap in part.gaps()}))
     zones: tuple[str, ...] = (f"{OTHER_ZONES}: {incomplete[0]}",) if incomplete else ()
-    unchecked = unchecked_hosts(network, hosts_of_parts(parts)) if on_hosts else ""
+    unchecked = unchecked_hosts(network, hosts_of_parts(parts), "whether") if on_hosts else ""
     zones += (unchecked,) if unchecked else ()
     return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6, incomplete=incomplete)
 

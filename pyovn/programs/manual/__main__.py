@@ -3,32 +3,11 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
-from pyovn.programs.manual import (
-    alerts,
-    checks,
-    compatibility,
-    counters,
-    databases,
-    differences,
-    groff,
-    html,
-    json_keys,
-    language,
-    limits,
-    programs,
-)
+from pyovn.programs.manual import groff, html
 from pyovn.programs.manual.page import Page
-
-
-def each_page() -> Iterator[Page]:
-    """Build the pages one by one. Those that parse source files are slow, and come last."""
-    yield from programs.pages()
-    for module in (language, compatibility, differences, counters, alerts, checks, limits, json_keys):
-        yield module.page()
-    yield from databases.pages()
+from pyovn.programs.manual.topics import each_page
 
 
 def pages() -> list[Page]:

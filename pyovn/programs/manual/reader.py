@@ -8,8 +8,8 @@ from difflib import get_close_matches
 from textwrap import fill, indent
 
 from pyovn.core.printable import printable
-from pyovn.programs.manual.__main__ import each_page
 from pyovn.programs.manual.page import Entry, Example, Heading, Page, Paragraph, Part
+from pyovn.programs.manual.topics import MODULES, each_page, page_named
 
 USAGE = """\
 usage: pyovn help TOPIC
@@ -17,6 +17,8 @@ usage: pyovn help TOPIC
 Print a man page as text. TOPIC is the name of a page, such as ovn-nb, or the end of one that begins with pyovn-, such as checks.
 `pyovn help topics` lists them. For a command of pyovn, `pyovn help COMMAND` prints its options.
 """
+_LIKENESS = 0.75
+"""How similar a topic must be to an unknown word to be suggested."""
 _WIDTH = 100
 _STEP = "    "
 
@@ -29,21 +31,26 @@ def main(words: Sequence[str]) -> int:
     if len(words) != 1:
         return _refuse("give one topic; `pyovn help topics` lists them")
     (topic,) = words
-    summaries = {}
-    for page in each_page():
-        name = page.name.removeprefix("pyovn-")
-        if topic in (name, page.name):
-            sys.stdout.write(write(page))
-            return 0
-        summaries[name] = page.summary
     if topic == "topics":
-        width = max(map(len, summaries))
-        sys.stdout.writelines(f"{name:{width}}  {summary}\n" for name, summary in sorted(summaries.items()))
-    else:
-        near = get_close_matches(topic, summaries)
-        advice = f"did you mean {' or '.join(sorted(near))}?" if near else "`pyovn help topics` lists them"
-        return _refuse(f"unknown topic '{printable(topic)}'; {advice}")
-    return 0
+        _list_topics()
+        return 0
+    for name in (topic, f"pyovn-{topic}"):
+        if name in MODULES:
+            sys.stdout.write(write(page_named(name)))
+            return 0
+    near = get_close_matches(topic, map(_topic_of, MODULES), cutoff=_LIKENESS)
+    advice = f"did you mean {' or '.join(sorted(near))}?" if near else "`pyovn help topics` lists them"
+    return _refuse(f"unknown topic '{printable(topic)}'; {advice}")
+
+
+def _topic_of(page: str) -> str:
+    return page.removeprefix("pyovn-")
+
+
+def _list_topics() -> None:
+    summaries = {_topic_of(page.name): page.summary for page in each_page()}
+    width = max(map(len, summaries))
+    sys.stdout.writelines(f"{name:{width}}  {summary}\n" for name, summary in sorted(summaries.items()))
 
 
 def _refuse(reason: str) -> int:

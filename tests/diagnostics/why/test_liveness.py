@@ -10,7 +10,7 @@ import pytest
 from pyovn.cli.why.check import WatchedNetwork
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND
-from pyovn.diagnostics.policy.expectations import check, parse_expectations
+from pyovn.diagnostics.policy.expectations import SAMPLED, check, parse_expectations
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.ovsdb.serving import request, watchers
@@ -160,7 +160,7 @@ def test_yes_stays_where_nothing_shows_liveness_and_the_printed_command_settles_
     status, text = why(net, "a internet")
     assert status == 0 and line in text, text
     assert json.loads(why(net, "--json a internet")[1])["unchecked"] == line
-    assert line in net.must("node1", "echo must a internet | pyovn check -")
+    assert f"Not examined:\n  {SAMPLED}\n  whether node1, node3 are alive; `" in net.must("node1", "echo must a internet | pyovn check -")
     doctor = net.sh("node1", "pyovn doctor")
     assert doctor.status == 0 and "nothing shows whether these hosts are alive: node2, node3" in doctor.out, doctor.out
     net.sh("node1", CHECK_COMMAND)
