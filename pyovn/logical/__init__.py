@@ -10,7 +10,7 @@ A match becomes OpenFlow matches in five steps, each a function from values to v
 
 `evaluate.py` answers the same question for one packet straight from the expression, and tests compare the two. Large networks have many
 matches of one form: `match_cache.py` compiles the form once, and `placeholders.py` leaves out the members of address sets.
-Each action is a class in `actions/` that parses, prints and encodes itself.
+Each action is a class in `actions/` that parses, prints and encodes itself. Tools that explain flows read them through `uses.py`.
 
 An invalid match or action raises `LogicalError`, whose text is the message for the user.
 """

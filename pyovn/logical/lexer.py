@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from pyovn.core.caches import clearable_cache
@@ -110,6 +111,23 @@ def tokenize(text: str) -> list[Token]:
     tokens = [classify(found) for found in _PATTERN.findall(text) if found]
     tokens.append(END)
     return tokens
+
+
+def spans(text: str) -> Iterator[tuple[Token, int, int]]:
+    """Each token with its start and end in the text."""
+    for found in _PATTERN.finditer(text):
+        if found[1]:
+            yield classify(found[1]), *found.span(1)
+
+
+def respelled(text: str, spell: Callable[[Token], str]) -> str:
+    """The text with a new spelling for each token. White space and comments stay."""
+    pieces: list[str] = []
+    done = 0
+    for token, start, end in spans(text):
+        pieces += (text[done:start], spell(token))
+        done = end
+    return "".join(pieces) + text[done:]
 
 
 class Cursor:

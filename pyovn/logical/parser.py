@@ -38,6 +38,22 @@ class Scope(Value, frozen=True):
     port_groups: Mapping[str, Sequence[str]] = MappingProxyType({})
     """The port names in each port group (`@name`)."""
     symbols: Mapping[str, Symbol] = MappingProxyType(SYMBOLS)
+    keeps_names: bool = False
+    """Whether each set, and each template variable for a number, becomes a `Name`. The result can be examined, but not compiled."""
+
+
+class Name(str):
+    """`$address_set`, `@port_group` or `^variable`, as the value of a comparison."""
+
+    __slots__ = ()
+
+    @property
+    def name(self) -> str:
+        return self[1:]
+
+    @property
+    def is_template(self) -> bool:
+        return self[0] == "^"
 
 
 class FieldRef(NamedTuple):
@@ -104,6 +120,8 @@ def parse_field(cursor: Cursor, scope: Scope) -> FieldRef:
 def _set_members(cursor: Cursor, scope: Scope) -> ConstantSet:
     """The members of the address set (`$name`) or port group (`@name`) at the cursor."""
     token = cursor.token
+    if scope.keeps_names:
+        return ConstantSet((Name(token.text),), token.kind == "@", False)
     if token.kind == "@":
         ports = scope.port_groups.get(token.name)
         if ports is None:
@@ -128,7 +146,7 @@ def _one_constant(cursor: Cursor, scope: Scope, wanted: str) -> ConstantSet:
     """Parse a number, a string, an address set or a port group; `wanted` restricts the type within braces."""
     token = cursor.token
     kind = token.kind
-    if kind in ("int", "$"):
+    if kind in ("int", "$") or (kind == "^" and scope.keeps_names):
         if wanted == "string":
             raise cursor.error("expecting string")
         constants = ConstantSet((token.constant,), False, False) if token.constant else _set_members(cursor, scope)
@@ -168,8 +186,7 @@ def check_type(symbol: Symbol, constants: ConstantSet) -> None:
     if not symbol.bits:
         raise LogicalError(f"String field {symbol.name} is not compatible with integer constant.")
     for constant in constants.values:
-        assert isinstance(constant, Constant)
-        if constant.width > symbol.bits:
+        if isinstance(constant, Constant) and constant.width > symbol.bits:
             raise LogicalError(f"{constant.width}-bit constant is not compatible with {symbol.bits}-bit field {symbol.name}.")
 
 
