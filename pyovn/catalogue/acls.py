@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind, Need, atom, northbound_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Need, atom, nbctl
 from pyovn.schemas import nb
 
 _COMPARED = r"\s*==\s*(@[\w.]+|\{[^}@]*@[^}]*\})"
@@ -50,5 +51,5 @@ def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evi
     """The fault of an ACL whose `group` of senders has a member on another host than a receiver. `need` is the alternative for a cloud."""
     sentence = f"inport == @{group} in the to-lport ACL {acl.priority} matches only senders on the receiver's host"
     by_address = _SENDERS.sub(_by_address, acl.match)
-    fix = northbound_fix("set", "ACL", acl.uuid, f"match={atom(by_address)}")._replace(advice="this relies on port security", need=need)
+    fix = nbctl("set", "ACL", acl.uuid, f"match={atom(by_address)}", advice="this relies on port security", need=need)
     return evidence_of(Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix)

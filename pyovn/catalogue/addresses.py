@@ -11,7 +11,8 @@ from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Kind, northbound_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, joined, nbctl
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -62,8 +63,8 @@ def duplicate_fault(address: str, kept: Holder, other: Holder) -> Evidence | Non
     is_ip = parse_mac(address) is None
     if not (kept.is_enabled or other.is_enabled) or (is_ip and (_is_parent(kept, other) or _is_parent(other, kept))):
         return None
-    entry = " ".join([other.mac if is_ip else "MAC", *(ip for ip in other.ips if ip != address)])
-    column, fix = Row("Logical_Switch_Port", other.name, "addresses"), northbound_fix("lsp-set-addresses", other.name, entry)
+    entry = joined(" ", [other.mac if is_ip else Blank("MAC"), *(ip for ip in other.ips if ip != address)])
+    column, fix = Row("Logical_Switch_Port", other.name, "addresses"), nbctl("lsp-set-addresses", other.name, entry)
     return evidence_of(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
 
 

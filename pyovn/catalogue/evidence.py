@@ -6,7 +6,8 @@ from collections.abc import Iterable
 from enum import Enum
 from typing import Any
 
-from pyovn.catalogue.fault import Fix, Kind
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Fix
 from pyovn.core.value import Value
 
 
@@ -65,4 +66,4 @@ def doubt(sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, m
 
 def evidence_of(kind: Kind, sentence: str, row: Row, fix: Fix) -> Evidence:
     """The result of a check of the catalogue."""
-    return Evidence(sentence, row, (fix.line(),), kind=kind)
+    return Evidence(sentence, row, (fix,), kind=kind)

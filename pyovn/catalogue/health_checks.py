@@ -7,7 +7,8 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Fix, Kind, atom, northbound_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, Fix, Guess, atom, joined, nbctl
 
 
 class Backend(NamedTuple):
@@ -57,9 +58,9 @@ def unanswerable(source: str, own: Collection[str], routers: Sequence[IPv4Interf
 def _mapping_fix(backend: Backend) -> Fix:
     key, source = backend.address, _free_address(backend)
     if ":" in key:
-        key, source = f"[{key}]", f"[{source}]"
-    mapping = f"{backend.port or 'PORT'}:{source}"
-    return northbound_fix("set", "Load_Balancer", backend.record, f"ip_port_mappings:{atom(key)}={atom(mapping)}")
+        key, source = f"[{key}]", "[" + source + "]"
+    mapping = joined(":", [backend.port or Blank("PORT"), source])
+    return nbctl("set", "Load_Balancer", backend.record, f"ip_port_mappings:{atom(key)}=" + atom(mapping))
 
 
 def _free_address(backend: Backend) -> str:
@@ -69,5 +70,5 @@ def _free_address(backend: Backend) -> str:
         taken = {own, *(router.ip for router in backend.routers)}
         for offset in range(subnet.num_addresses - 2, 0, -1):
             if subnet[offset] not in taken and not backend.owner_of(str(subnet[offset])):
-                return str(subnet[offset])
-    return "IP"
+                return Guess(str(subnet[offset]), "IP", "no port has this address, but a machine may use it")
+    return Blank("IP")

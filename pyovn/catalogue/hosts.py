@@ -8,7 +8,8 @@ from difflib import get_close_matches
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, Fix, Guess, command, joined, nbctl, setting_fix
 from pyovn.core.listing import some_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
@@ -58,8 +59,16 @@ def hosts_of(rows: Iterable[sb.Chassis], encaps: Iterable[sb.Encap]) -> list[Hos
 
 
 def mapping_fix(host: str, mappings: Mapping[str, str], advice: str = "") -> Fix:
-    value = ",".join(f"{network}:{bridge}" for network, bridge in mappings.items())
-    return setting_fix(host, ChassisConfig.ovn_bridge_mappings, value, advice)
+    entries = [joined(":", mapping) for mapping in mappings.items()]
+    return setting_fix(host, ChassisConfig.ovn_bridge_mappings, joined(",", entries), advice=advice, joins=True)
+
+
+def network_fix(port: str, network: str) -> Fix:
+    return nbctl("set", "Logical_Switch_Port", port, "options:network_name=" + network, joins=True)
+
+
+def as_similar_name(name: str, blank: str) -> Guess:
+    return Guess(name, blank, "its name is similar")
 
 
 def similar_network(network: str, known: Iterable[str]) -> str:
@@ -86,30 +95,35 @@ def unmapped(
     if len(localnets) > 1:
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
         sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
-        fix = mapping_fix(host.title, mapped | {"NETWORK": "BRIDGE"}, "with the one that this host is attached to")
+        fix = mapping_fix(host.title, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to")
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
-    meant = stated if stated in mapped else similar_network(network, mapped)
+    close = similar_network(network, mapped)
     if not usual and mapped:
         sentence += f", only to {some_of(sorted(mapped))}"
-    if not usual and (meant or not network):
+    if not usual and (stated in mapped or close or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
-        meant = meant or (min(mapped) if len(mapped) == 1 else "NETWORK")
-        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant}")
-        return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), fix)
+        if stated in mapped:
+            meant = stated
+        elif close:
+            meant = as_similar_name(close, "NETWORK")
+        else:
+            meant = Blank("NETWORK", mapped or None)
+        return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant))
     if similar_network(network, unused):
         return _misspelled_mapping(host, network, port, unused)
     # A bridge that is already mapped would join two physical networks.
-    bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
+    bridge = Guess(usual, "BRIDGE", "other hosts use it") if usual and usual not in mapped.values() else Blank("BRIDGE")
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
 
 
 def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Evidence:
     misspelled = similar_network(network, unused)
-    renamed = {network if each == misspelled else each: bridge for each, bridge in host.mappings.items()}
+    bridge = Guess(host.mappings[misspelled], "BRIDGE", f"it is mapped to {misspelled}")
+    renamed = {name: own for name, own in host.mappings.items() if name != misspelled} | {network: bridge}
     sentence = f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, which no port names"
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
 
@@ -117,8 +131,8 @@ def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[st
 def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:
     """The fault of a mapping to a bridge that does not exist. It may be a misspelling of one of the `existing` names."""
     bridge = host.mappings[network]
-    fix = Fix(("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, "DEVICE"), host.title)
+    fix = command("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, Blank("DEVICE"), host=host.title)
     for meant in get_close_matches(bridge, set(existing) - set(host.mappings.values()), 1, 0.8):
-        fix = mapping_fix(host.title, host.mappings | {network: meant})
+        fix = mapping_fix(host.title, host.mappings | {network: as_similar_name(meant, "BRIDGE")})
     sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
     return evidence_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

@@ -7,7 +7,8 @@ from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, Fix, Guess, command, nbctl, setting_fix
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.core.listing import counted, some_of
 from pyovn.schemas.sb_settings import PortOptions
@@ -39,9 +40,11 @@ def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, col
     else:
         reason = f"which does not exist, or whose ovn-controller has been stopped; {known}"
         if was_up:
-            fix = Fix(tuple(START_CONTROLLER.split()), " or ".join(wanted), "only if that host is gone:", otherwise=fix.line())
+            fix = command(
+                *START_CONTROLLER.split(), host=" or ".join(wanted), advice=f"only if that host is gone: {fix}", is_northbound=True
+            )
         else:
-            fix = fix._replace(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
+            fix = fix.but(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
     return evidence_of(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
 
 
@@ -59,24 +62,35 @@ def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequ
     """One fault for all gateways that are assigned to the `wanted` hosts. The fix is for the first one."""
     column, record, _ = gateways[0]
     others = sorted(host.name for host in hosts if runs_controller(host) and host.name not in wanted)
-    other = max(others, key=lambda name: max((SequenceMatcher(None, name, each).ratio() for each in wanted), default=0), default="HOST")
+    other = _closest(others, wanted)
     subject = f"no host is the gateway of {column.name}: it is assigned to"
     if column.table == "Logical_Router":
         subject = f"gateway router {column.name} is assigned to host"
-        fix = northbound_fix("set", "Logical_Router", record, f"options:chassis={other}")
+        fix = nbctl("set", "Logical_Router", record, "options:chassis=" + other)
     elif column.column == "ha_chassis_group":
-        fix = northbound_fix("ha-chassis-group-add-chassis", record, other, "1")
+        fix = nbctl("ha-chassis-group-add-chassis", record, other, "1")
     else:
-        fix = northbound_fix("lrp-set-gateway-chassis", record, other)
+        fix = nbctl("lrp-set-gateway-chassis", record, other)
     if len(gateways) > 1:
         subject = f"no host is the gateway of {some_of([gateway.column.name for gateway in gateways])}: they are assigned to"
     return unclaimed(subject, wanted, hosts, column=column, fix=fix, was_up=any(gateway.was_up for gateway in gateways))
 
 
+def _closest(names: Sequence[str], wanted: Sequence[str]) -> str:
+    """The host among `names` that may be meant by the `wanted` ones."""
+
+    def likeness(name: str) -> float:
+        return max((SequenceMatcher(None, name, each).ratio() for each in wanted), default=0)
+
+    if not names:
+        return Blank("HOST")
+    return Guess(max(names, key=likeness), "HOST", "no row shows which host should be the gateway")
+
+
 def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
     """The fault if a host has claimed the chassisredirect port of a router port, but not that of its peer on the switch."""
     sentence = f"{host.title} is the gateway of {router_port}, but has not claimed {unbound}, so its switch cannot send to the router"
-    fix = Fix(("pyovn", "doctor"), host.title)
+    fix = command("pyovn", "doctor", host=host.title)
     return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
 
 
@@ -84,7 +98,9 @@ def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Eviden
     """The fault if none of a router port's registered gateway chassis, the preferred one first, has claimed its chassisredirect port."""
     names = some_of([host.title for host in hosts])
     sentence = f"no host is the gateway of {router_port}: it is assigned to {names}, whose ovn-controller has not claimed it"
-    return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), Fix(("pyovn", "doctor"), hosts[0].title))
+    return evidence_of(
+        Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), command("pyovn", "doctor", host=hosts[0].title)
+    )
 
 
 def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:

@@ -7,7 +7,8 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of, lost_if
-from pyovn.catalogue.fault import Fix, Kind, Rebind, atom, northbound_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, Fix, Rebind, atom, command, nbctl
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import START_CONTROLLER, is_registered
 from pyovn.core.value import replace
@@ -38,17 +39,17 @@ class Port(NamedTuple):
 
 
 def request_fix(port: str, chassis: str) -> Fix:
-    return northbound_fix("set", TABLE, port, f"options:{REQUESTED}={atom(chassis)}")
+    return nbctl("set", TABLE, port, f"options:{REQUESTED}=" + atom(chassis))
 
 
 def migration_fix(port: str, wanted: str, target: str) -> Fix:
     """The command that adds a host to those that a bound port requests. The `target` alone would cut off the running VM."""
     advice = f"if its VM migrates to {target}; otherwise delete the interface there"
-    return request_fix(port, f"{wanted},{target}")._replace(advice=advice)
+    return request_fix(port, f"{wanted},{target}").but(advice=advice)
 
 
 def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
-    return Fix(("ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}={atom(value)}" for key, value in ids.items())))
+    return command("ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}=" + atom(value) for key, value in ids.items()))
 
 
 def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Evidence | None:
@@ -56,13 +57,13 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     wanted = REQUESTED(port.options)
     if not wanted or (host and is_registered(wanted.split(","), [host])):
         return None
-    fix, place = northbound_fix("remove", TABLE, port.name, "options", REQUESTED), "another one"
+    fix, place = nbctl("remove", TABLE, port.name, "options", REQUESTED), "another one"
     holders = [each for each in hosts if each.uuid == port.holder]
     if host and not parent and is_registered(wanted.split(","), holders):
         fix, place = migration_fix(port.name, wanted, host.name), f"{host.title} too"
     elif host:
         need = Rebind(port.name, host.title) if is_registered([wanted], hosts) else None
-        fix, place = request_fix(port.name, host.name)._replace(need=need), host.title
+        fix, place = request_fix(port.name, host.name).but(need=need), host.title
     predicate = f"may only be on host {wanted}, but its {f'parent {parent}' if parent else 'interface'} is on {place}"
     return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
 
@@ -78,15 +79,15 @@ def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
         predicate += f"; interface {device} has {iface_id or 'no iface-id'}"
     elif wanted:
         predicate += "; if the VM runs on another host, requested-chassis is wrong"
-    fix = interface_fix(device or "DEVICE", ids)._replace(host="" if device else wanted.partition(",")[0] or "its host")
+    fix = interface_fix(device or Blank("DEVICE"), ids).but(host="" if device else wanted.partition(",")[0] or "its host")
     return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
 
 
 def stranded(port: Port, *, is_lost: bool = True) -> Evidence:
     """The fault of a port that was in use when its chassis was removed."""
     predicate = "is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-    fix = Fix(tuple(START_CONTROLLER.split()), "its host")
-    return Evidence(f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix.line(),), lost_if(is_lost))
+    fix = command(*START_CONTROLLER.split(), host="its host")
+    return Evidence(f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix,), lost_if(is_lost))
 
 
 def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence | None:
@@ -101,13 +102,13 @@ def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence |
 
 def without_remote_host(port: Port) -> Evidence:
     """The fault of an unbound port of type remote."""
-    reason, fix = "it has no requested-chassis, and ovn-ic has given it no gateway", request_fix(port.name, "HOST")
+    reason, fix = "it has no requested-chassis, and ovn-ic has given it no gateway", request_fix(port.name, Blank("HOST"))
     if name := REQUESTED(port.options):
-        words = "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
+        words = "--may-exist", "chassis-add", name, "geneve", Blank("IP"), "--", "set", "Chassis", name, "other_config:is-remote=true"
         reason = f"the southbound database has no remote chassis {name}"
-        fix = Fix(("ovn-sbctl", *words), advice="or restart the program that adds it")
+        fix = command("ovn-sbctl", *words, advice="or restart the program that adds it")
     else:
-        fix = fix._replace(advice="with ovn-ic, give its router port a gateway chassis in the other zone instead")
+        fix = fix.but(advice="with ovn-ic, give its router port a gateway chassis in the other zone instead")
     return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
 
 
@@ -127,7 +128,7 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
     if not words:
         return None
     sentence = f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not allow {address}"
-    return evidence_of(Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), northbound_fix(*words[1:]))
+    return evidence_of(Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), nbctl(*words[1:]))
 
 
 def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:
@@ -141,7 +142,7 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
         return None
     old, new = format_mac(listed[0]), format_mac(mac)
     also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
-    fix = northbound_fix("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
+    fix = nbctl("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
     fault = port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
     # If port security allows the VM's address, routers may have learned it.
     return replace(fault, fate=lost_if(mac not in allowed))

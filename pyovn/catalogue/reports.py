@@ -9,13 +9,15 @@ from itertools import chain, repeat
 from shlex import split
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Command
+from pyovn.catalogue.fix import NBCTL, Blank, joined, nbctl
 from pyovn.schemas.sb_settings import ChassisReports
 
 KEYS = ChassisReports.ovn_problems, ChassisReports.ovn_remedies, ChassisReports.ovn_subjects
 """The key for each field of `Report`. Each has one line for each problem."""
 _BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
 """Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
+_BLANK = re.compile(r"(?:(?<=[=:,])(?:ADDRESS(?:ES)?|(?:NETWORK:)?BRIDGE|CHASSIS|DEVICE|FILE|NETWORK|PORTS|TABLE|TYPE|VNI)|^ROUTER)$")
+"""The placeholders that hosts write at the end of a word. The column holds only text."""
 
 
 class Report(NamedTuple):
@@ -44,9 +46,14 @@ def _earlier_subject(text: str) -> str:
 
 
 def _typed(line: str) -> str:
-    """A stored command line, as a `Command` if it changes the northbound database."""
+    """A stored command line, with its blanks. It is a `Fix` if it changes the northbound database."""
     with suppress(ValueError):
         program, *words = split(line, comments=True)
-        if program == "ovn-nbctl":
-            return Command(line, words)
-    return line
+        if program == NBCTL:
+            return nbctl(*map(_with_blank, words), advice=line.partition("  # ")[2])
+    return joined(" ", map(_with_blank, line.split(" ")))
+
+
+def _with_blank(word: str) -> str:
+    found = _BLANK.search(word)
+    return word[: found.start()] + Blank(found[0]) if found else word

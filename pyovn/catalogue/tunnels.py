@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
-from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank, Fix, command, nbctl, setting_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.logical.hosts import share_zone
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
@@ -51,7 +52,7 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Ev
     else:
         addresses = " and ".join(f"{host.title} has {', '.join(sorted(host.ips))}" for host in (near, far))
         reason = f"their endpoints are of different address families ({addresses})"
-        fix = setting_fix(odd.title, HostIds.ovn_encap_ip, "ADDRESS")
+        fix = setting_fix(odd.title, HostIds.ovn_encap_ip, Blank("ADDRESS"))
     return evidence_of(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
 
 
@@ -60,7 +61,9 @@ def loopback_endpoint(host: Host, other: Host) -> Evidence | None:
     if not host.ips or not all(map(is_loopback, host.ips)) or any(map(is_loopback, other.ips)):
         return None
     sentence = f"{other.title} cannot reach the tunnel endpoint of {host.title}, which is the loopback address {min(host.ips)}"
-    return evidence_of(Kind.LOOPBACK_ENDPOINT, sentence, host.column("encaps"), setting_fix(host.title, HostIds.ovn_encap_ip, "ADDRESS"))
+    return evidence_of(
+        Kind.LOOPBACK_ENDPOINT, sentence, host.column("encaps"), setting_fix(host.title, HostIds.ovn_encap_ip, Blank("ADDRESS"))
+    )
 
 
 def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
@@ -72,7 +75,7 @@ def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
         column = Row("Logical_Router", DatapathIds.name(ids), "options", router)
     else:
         column = Row("Logical_Switch", DatapathIds.name(ids), "other_config", DatapathIds.logical_switch(ids))
-    fix = northbound_fix("set", column.table, column.uuid, f"{column.name}:requested-tnl-key=KEY")
+    fix = nbctl("set", column.table, column.uuid, f"{column.name}:requested-tnl-key=" + Blank("KEY"))
     return _too_large(f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.name}", datapath.tunnel_key, column, fix)
 
 
@@ -81,9 +84,9 @@ def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Eviden
     if port.tunnel_key <= VXLAN_FLOOD_KEY:
         return None
     table = "Logical_Router_Port" if DatapathIds.logical_router(datapath.external_ids) else "Logical_Switch_Port"
-    fix = northbound_fix("set", table, port.logical_port, "options:requested-tnl-key=KEY")
+    fix = nbctl("set", table, port.logical_port, "options:requested-tnl-key=" + Blank("KEY"))
     if port.type == "chassisredirect":
-        fix = Fix(("ovn-sbctl", "destroy", "Port_Binding", port.logical_port), advice="ovn-northd creates it again, with a new key")
+        fix = command("ovn-sbctl", "destroy", "Port_Binding", port.logical_port, advice="ovn-northd creates it again, with a new key")
     column = Row(table, PortOptions.distributed_port(port.options) or port.logical_port, "options")
     return _too_large(port.logical_port, port.tunnel_key, column, fix)
 

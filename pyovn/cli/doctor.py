@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import TextIO
 
+from pyovn.catalogue.fix import blanks_of, guesses_of
 from pyovn.cli.client import NAME_THE_DATABASES
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
@@ -17,7 +18,7 @@ from pyovn.diagnostics.database.versions import newer_release_of, note_on
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
 from pyovn.diagnostics.doctor.owners import with_readable_names
 from pyovn.diagnostics.doctor.report import Result, examine
-from pyovn.diagnostics.doctor.system import CannotCheck, System, UnreadableFile
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, System, UnreadableFile
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.releases import require_one_network
 
@@ -118,17 +119,23 @@ def _as_json(result: Result) -> dict[str, object]:
     return {
         "name": result.check,
         "status": status,
-        "faults": [each._asdict() for each in result.findings],
+        "faults": list(map(_finding_as_json, result.findings)),
         "not_checked": result.not_checked,
-        "notes": [each._asdict() for each in result.notes],
+        "notes": list(map(_finding_as_json, result.notes)),
     }
+
+
+def _finding_as_json(finding: Finding) -> dict[str, object]:
+    return finding._asdict() | {"guesses": guesses_of([finding.fix]), "blanks": blanks_of([finding.fix])}
 
 
 def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
     findings = [finding for result in results for finding in result.findings]
     for label, some in (("fault", findings), ("note", [note for result in results for note in result.notes])):
         for finding in some:
-            yield from (f"{label}: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}", "")
+            yield from (f"{label}: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}")
+            yield from (f"  guess:    {guess}" for guess in guesses_of([finding.fix]))
+            yield ""
     reasons: dict[str, list[str]] = {}
     for result in (each for each in results if each.not_checked):
         reasons.setdefault(result.not_checked, []).append(result.check)

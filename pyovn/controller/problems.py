@@ -222,7 +222,7 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
         own, is_running = chassis_name(db) or "", binding.chassis and binding.chassis == binding.requested_chassis
         fix = migration_fix(binding.logical_port, asked, own) if asked and is_running else request_fix(binding.logical_port, own)
-        yield Problem("binding", logging.INFO, fact, fix.line(), f"port:{name}")
+        yield Problem("binding", logging.INFO, fact, fix, f"port:{name}")
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:

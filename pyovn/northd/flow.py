@@ -5,7 +5,6 @@ from __future__ import annotations
 from sys import _getframe
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import northbound_fix
 from pyovn.northd.pipeline import Stage
 
 NEXT = "next;"
@@ -63,7 +62,7 @@ class Problem(NamedTuple):
     fact: str
     """A description of the mistake and its effect."""
     remedy: str = ""
-    """The command that would fix the problem. Upper-case arguments are placeholders."""
+    """The command that would fix the problem. It is a `Fix`, which knows its blanks and guesses."""
 
     uuid: str = ""
     """The row's uuid, if the problem concerns a single row."""
@@ -76,11 +75,6 @@ class Problem(NamedTuple):
     def text(self) -> str:
         """The problem in one line."""
         return f"{self.table} {self.row}: {self.fact}"
-
-
-def nbctl(*words: str) -> str:
-    """A command line of ovn-nbctl, quoted for a shell."""
-    return northbound_fix(*words).line()
 
 
 def quoted(name: str) -> str:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from pyovn.catalogue.fix import nbctl
 from pyovn.northd.bindings import owner
 from pyovn.northd.contents import COLLECTIONS, COMMON_FLOWS, MEMBERS
-from pyovn.northd.flow import nbctl
 from pyovn.northd.northd import Northd
 from pyovn.northd.places import FlowScope, Member, Placed
 from pyovn.northd.southbound.flow_table import Identity, identity_of, identity_of_row

@@ -11,10 +11,11 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.northd import topology
 from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.global_options import global_option
 from pyovn.northd.southbound.global_rows import usable_mac_prefix
 from pyovn.query import Engine, each, index, query, some
@@ -239,7 +240,7 @@ class Allotter:
                 candidates = free.setdefault(request.switch, _candidates(request.pool))
                 self._take(lease, next((address for address in candidates if self._is_free(lease, address)), ""))
             if request.pool.subnet and not lease.ipv4:
-                remedy = nbctl("set", "Logical_Switch", request.switch, "other_config:subnet=LARGER_SUBNET")
+                remedy = nbctl("set", "Logical_Switch", request.switch, "other_config:subnet=" + Blank("LARGER_SUBNET"))
                 self._wait(lease, f"no address of {request.pool.subnet} is free", remedy)
             elif lease.wish not in ("", lease.ipv4):
                 remedy = nbctl("lsp-set-addresses", request.port, "dynamic")

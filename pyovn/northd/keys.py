@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 MAX_DATAPATH_KEY = (1 << 24) - 1
@@ -199,7 +200,7 @@ class Keys:
         self._refused[request.owner] = request
         fact = f"requested-tnl-key {request.requested} is taken or out of range; another key is used instead"
         column = "other_config" if request.table == "Logical_Switch" else "options"
-        remedy = nbctl("set", request.table, request.owner, f"{column}:requested-tnl-key=KEY")
+        remedy = nbctl("set", request.table, request.owner, f"{column}:requested-tnl-key=" + Blank("KEY"))
         self.problems[request.scope, request.owner] = Problem(request.table, request.owner, fact, remedy)
 
     def _reset(self, request: KeyRequest) -> None:

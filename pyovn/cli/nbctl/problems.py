@@ -102,16 +102,25 @@ class Finding:
     """Its UUID."""
     fix: str | None
     """The command that fixes the problem."""
+    guesses: tuple[str, ...]
+    """A sentence for each guess on which the fix rests."""
+    blanks: tuple[str, ...]
+    """The placeholders in the fix, for which the user must choose values."""
     zone: str = ""
     """The availability zone. Only present if several zones are examined."""
 
     def __init__(self, text: str, problem: Problem | None = None) -> None:
+        from pyovn.catalogue.fix import blanks_of, guesses_of, offered
+
         self.severity = WARNING if problem and problem.is_idle else ERROR
         self.text = text
         self.table = problem.table if problem else None
         self.row = problem.row if problem else None
         self.uuid = (problem.uuid or None) if problem else None
-        self.fix = (problem.remedy or None) if problem else None
+        fixes = offered([problem.remedy]) if problem and problem.remedy else ()
+        self.fix = fixes[0] if fixes else None
+        self.guesses = guesses_of(fixes)
+        self.blanks = blanks_of(fixes)
 
     def in_zone(self, zone: str) -> Finding:
         self.zone = zone
@@ -194,7 +203,11 @@ def _lines(finding: Finding) -> str:
     from pyovn.core.printable import printable
 
     text = f"zone {finding.zone}: {finding.text}" if finding.zone else finding.text
-    return f"{printable(text)}\n" + (f"    {printable(finding.fix)}\n" if finding.fix else "")
+    lines = [text]
+    if finding.fix:
+        lines.append(f"    {finding.fix}")
+    lines += (f"    # {guess}" for guess in finding.guesses)
+    return "".join(f"{printable(line)}\n" for line in lines)
 
 
 def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Collection, Sequence
 
+from pyovn.catalogue.fix import is_testable
 from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.cli.why.preview import MAX_STEPS
@@ -14,7 +15,6 @@ from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.network.words import is_complete
 
 SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
 
@@ -51,7 +51,7 @@ def answer_across(
     if found is None:
         return None
     zone, first = network.zone_of(found), network.localized(found)
-    if not is_complete(first.remedy) or "no-preview" in options:
+    if not is_testable(first.remedy) or "no-preview" in options:
         return first
     announce(first)
     progress(COPYING)

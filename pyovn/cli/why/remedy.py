@@ -11,6 +11,7 @@ from io import StringIO
 from ipaddress import ip_network
 from typing import Any
 
+from pyovn.catalogue.fix import Fix, is_testable, notes_of
 from pyovn.cli import nbctl
 from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
@@ -27,7 +28,6 @@ from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.addresses import is_private
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 from pyovn.diagnostics.policy.consequences import OTHER_ZONES, consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview
@@ -62,7 +62,7 @@ def tried(
     max_names: int = MAX_NAMES,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Answer:
-    """Test the fix of a negative answer on a copy; it must satisfy `is_complete`. `ask` repeats the question in the copy, with or without
+    """Test the fix of a negative answer on a copy; it must satisfy `is_testable`. `ask` repeats the question in the copy, with or without
     the hosts' state.
 
     Returns the answer with any further commands that are needed, and with the fix's effect on other traffic.
@@ -79,7 +79,7 @@ def tried(
         return replace(original, row=None, remedy=(), owner=(), notes=notes)
     is_of_hosts = on_hosts and not (original.row and original.row.table == "ACL") and _always_passes(ask(False))
     commands, after, error, assumed = list[str](), original, "", list[str]()
-    while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
+    while not error and is_testable(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
         progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
         error = _apply(after.remedy, preview)
@@ -98,7 +98,7 @@ def tried(
         return replace(found, effect=f"not tested; {reason}")
     if not _always_passes(after):
         return _withheld(found, f"not enough; in a test copy, {after.sentence}")
-    if not all(each.startswith("ovn-nbctl ") for each in commands):
+    if not all(isinstance(each, Fix) and each.is_nbctl for each in commands):
         assumed.append("the cloud writes the expected rows")
     effect = _success(after, assumed)
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
@@ -187,8 +187,8 @@ def _apply(remedy: Sequence[str], preview: Preview) -> str:
     """Write the rows that the commands would cause. Returns the error, if there is one."""
     output = StringIO()
     for each in remedy:
-        assert isinstance(each, Command)
-        if each.words and nbctl.run(list(each.words), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)):
+        assert isinstance(each, Fix)
+        if each.change and nbctl.run(list(each.change), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)):
             return output.getvalue().splitlines()[-1]
     return ""
 

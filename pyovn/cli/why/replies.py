@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from pyovn.catalogue.fix import is_testable
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import COPYING, MAX_NAMES, answer_lines, as_json, as_text, table_lines
@@ -20,7 +21,6 @@ from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.liveness import sessions
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import is_complete
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
@@ -155,7 +155,7 @@ def about_pair(
     if decision is None or decision.awaits_twin:
         return None
     untested = reply(decision)
-    if not is_complete(decision.remedy) or "no-preview" in options:
+    if not is_testable(decision.remedy) or "no-preview" in options:
         return untested
     if copy is None:
         return untested._replace(is_final=False)

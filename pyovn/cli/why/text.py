@@ -7,11 +7,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
+from pyovn.catalogue.fix import Fix, northbound_changes
 from pyovn.cli.why.scope import scope_lines, table_scope_lines
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer, Hop, Verdict
-from pyovn.diagnostics.network.words import Command
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
@@ -54,9 +54,11 @@ def fields_of(value: Any) -> dict[str, Any]:
             fields |= {"reached": field.reached, "certain": field.certain}
         elif is_in_json(name):
             fields[name] = field
+    if isinstance(value, Answer):
+        fields |= {"guesses": value.guesses, "blanks": value.blanks}
     if isinstance(value, Answer) and value.owner:
         # Scripts for earlier releases read the cloud's command from this key.
-        fields["owner"] = (*value.owner, *(each for each in value.remedy if isinstance(each, Command)))
+        fields["owner"] = (*value.owner, *northbound_changes(value.remedy))
     return fields
 
 
@@ -90,6 +92,7 @@ def _details(answer: Answer) -> Iterator[str]:
         "owner": answer.owner,
         "passes": [answer.passes],
         "fix": answer.remedy,
+        "guess": answer.guesses,
         "change": answer.advice,
         "effect": [answer.effect or (NOT_TRIED if any(map(_is_command, answer.remedy)) else "")],
         "opens": answer.opens,
@@ -114,7 +117,8 @@ def _path(hops: tuple[Hop, ...]) -> str:
 
 
 def _is_command(line: str) -> bool:
-    return isinstance(line, Command) or line.startswith(("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl "))
+    """Whether a fix changes a database, and so could have an effect on other traffic."""
+    return isinstance(line, Fix) and (line.details.is_northbound or line.words[0] in ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl"))
 
 
 def _place(hop: Hop) -> str:

@@ -6,13 +6,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import TypeAlias
 
+from pyovn.catalogue.fix import Fix, joined, notes_of
 from pyovn.core.value import Value
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.needs import Allow, Need
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
-from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command, notes_of
+from pyovn.diagnostics.network.words import CIDR, any_address, cidr_note, command
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
@@ -31,12 +32,12 @@ class Rank(IntEnum):
     """The cloud assigns it, or keeps it unique."""
 
 
-class Fix(Value, frozen=True):
+class Proposal(Value, frozen=True):
     """A cloud's answer to a `Need`."""
 
     sentence: str = ""
     """The cause in the cloud's words; empty if OVN's words are as good."""
-    commands: tuple[Command, ...] = ()
+    commands: tuple[Fix, ...] = ()
     advice: str = ""
     """The necessary change, if no command is safe."""
 
@@ -104,23 +105,23 @@ class Cloud:
         """The end of a sentence about the cloud that tells why a change must be made there."""
         return "would revert a change in OVN"
 
-    def advice(self, direct: Sequence[Command], subject: str = "") -> str:
-        """The advice for a cause that has no `Fix`. `direct` would correct it in the northbound database."""
-        changes = " and ".join(f"`{command(*each.words)}`" for each in direct if each.words)
+    def advice(self, direct: Sequence[Fix], subject: str = "") -> str:
+        """The advice for a cause that has no `Proposal`. `direct` would correct it in the northbound database."""
+        changes = " and ".join(f"`{command(*each.change)}`" for each in direct if each.change)
         advice = f"correct {subject or 'this'} in {self.title}, which {self.reaction()}"
         return f"{advice}; it has to make the change that {changes} makes" if changes else advice
 
-    def fix(self, network: ReadNetwork, need: Need, direct: Command) -> Fix:
+    def fix(self, network: ReadNetwork, need: Need, direct: Fix) -> Proposal:
         """The cloud's way to meet a need. `direct` would meet it in the northbound database. It has commands only if the rows prove
         that they are of the kind to which these commands apply.
         """
-        return Fix()
+        return Proposal()
 
-    def fix_for(self, network: ReadNetwork, direct: Command) -> Fix:
+    def fix_for(self, network: ReadNetwork, direct: Fix) -> Proposal:
         """Like `fix`, unless the port or router that would be changed is not the cloud's."""
-        match direct.need:
+        match direct.details.need:
             case None:
-                return Fix()
+                return Proposal()
             case needs.EnablePort(port=port) | needs.EnableDhcp(port=port) | needs.AllowAddress(port=port) | needs.Connect(port=port):
                 is_own = port.kind not in OUTWARD and self.owns(port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name))
             case needs.Publish(port=port):
@@ -129,13 +130,16 @@ class Cloud:
                 is_own = self.owns(router, ids_of(network, nb.LogicalRouter, name=router))
             case _:
                 is_own = True
-        return self.fix(network, direct.need, direct) if is_own else Fix()
+        return self.fix(network, direct.details.need, direct) if is_own else Proposal()
 
-    def fix_line(self, network: ReadNetwork, direct: Command, subject: str) -> str:
+    def fix_line(self, network: ReadNetwork, direct: Fix, subject: str) -> str:
         """The replacement for a northbound change as one line for the shell, with its notes or the advice as a comment."""
         fix = self.fix_for(network, direct)
-        comment = "; ".join(notes_of(fix.commands) if fix.commands else (fix.advice or self.advice([direct], subject), *direct.notes))
-        return f"{' && '.join(fix.commands)}  # {comment}".removesuffix("  # ").lstrip()
+        comment = "; ".join(
+            notes_of(fix.commands) if fix.commands else (fix.advice or self.advice([direct], subject), *direct.details.notes)
+        )
+        line = joined(" && ", fix.commands)
+        return joined("  ", filter(None, [line, comment and f"# {comment}"]))
 
 
 def ids_of(network: ReadNetwork, table: type[Table], *, uuid: str = "", name: str = "") -> Ids:
@@ -152,9 +156,10 @@ def port_groups(network: ReadNetwork, port: LogicalPort | None) -> list[nb.PortG
     return sorted(groups, key=lambda group: (len(group.ports), group.name))
 
 
-def causing(rows: Iterable[object] | None, *words: object, notes: Iterable[str] = ()) -> Command:
+def causing(rows: Iterable[object] | None, *words: object, notes: Iterable[str] = (), shell: str = "") -> Fix:
     """A cloud's command. `rows` are the arguments of `ovn-nbctl` that have the same effect; None if that is unknown."""
-    return Command(command(*words), rows, notes=tuple(notes))
+    change = None if rows is None else tuple(word if isinstance(word, str) else str(word) for word in rows)
+    return command(*words, is_northbound=True, change=change, notes=tuple(notes), shell=shell)
 
 
 def prefix(address: str) -> str:

@@ -8,11 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.diagnostics.clouds import needs
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, Rank, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Proposal, Rank, address_match, causing, placeholder_notes, port_groups, with_port
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command, called, command
+from pyovn.diagnostics.network.words import CIDR, called, command
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
@@ -55,67 +56,72 @@ class Incus(Cloud):
         """The instance's `volatile.uuid`."""
         return {port.partition(_INSTANCE)[2][:36]: Rank.INSTANCE_ID} if _INSTANCE in port and self.owns(port, ids) else {}
 
-    def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
+    def fix(self, network: ReadNetwork, need: needs.Need, direct: Fix) -> Proposal:
         match need:
             case needs.Allow():
                 return self._add_rule(network, need)
             case needs.Masquerade(router=router, external=external):
                 setting = f"ipv{6 if ':' in external else 4}.nat"
                 fact = f"the sender has a private address, and {setting} is off in network #{_id(router)}"
-                return Fix(fact, (self._command(direct.words, f"network set NETWORK {setting}=true", router),))
+                return Proposal(fact, (self._command(direct.change, f"network set NETWORK {setting}=true", router),))
             case needs.EnableDhcp(port=port, address=address):
-                return Fix(advice=f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and restart the instance")
-            case needs.Publish() if direct.is_complete:
+                return Proposal(
+                    advice=f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and restart the instance"
+                )
+            case needs.Publish() if direct.is_testable:
                 return self._add_forward(need)
             case needs.Listen(protocol=protocol, number=number, address=address):
                 # A forward and a load balancer have the same rows.
                 lookup = f"`{self._client} network forward list` has {address} if it is a forward"
-                return Fix(advice=f"add the port {protocol}/{number} to that forward or load balancer; {lookup}")
-        return Fix()
+                return Proposal(advice=f"add the port {protocol}/{number} to that forward or load balancer; {lookup}")
+        return Proposal()
 
-    def _command(self, rows: Iterable[object] | None, line: str, row: str, notes: Iterable[str] = ()) -> Command:
+    def _command(self, rows: Iterable[object] | None, line: str, row: str, notes: Iterable[str] = ()) -> Fix:
         """A command for the network or ACL that the name `row` belongs to."""
         blank, table = ("ACL", "networks_acls") if row.startswith(f"{self._prefix}_acl") else ("NETWORK", "networks")
         query = f"SELECT o.name, p.name FROM {table} o JOIN projects p ON p.id = project_id WHERE o.id = {_id(row)}"
         lookup = f"{blank} and PROJECT are the names from: {self._admin} {command('sql', 'global', query)}"
-        return causing(rows, self._client, *line.split(), "--project", "PROJECT", notes=[lookup, *notes])
+        words = (with_blanks(word, blank, "LISTEN_ADDRESS", CIDR) for word in line.split())
+        return causing(rows, self._client, *words, "--project", Blank("PROJECT"), notes=[lookup, *notes])
 
     def _acl_of(self, network: ReadNetwork, port: LogicalPort | None, way: str) -> str:
         """The port group of a NIC's ACL with the fewest members; empty if it has none."""
         names = (group.name for group in port_groups(network, port))
         return next((name for name in names if re.fullmatch(rf"{self._prefix}_acl\d+(_{way})?", name)), "")
 
-    def _add_rule(self, network: ReadNetwork, need: needs.Allow) -> Fix:
+    def _add_rule(self, network: ReadNetwork, need: needs.Allow) -> Proposal:
         """Add a rule with both addresses. One rule at either end suffices, but an egress rule applies only on the sender's host."""
         if found := re.search(rf"@{self._prefix}_acl(\d+)_(ingress|egress)_reversed\b", need.acl.match):
             reason = "it outranks the other rules for a NIC whose default action is allow"
-            return Fix(advice=f"add an {found[2]} rule with action=allow to network ACL #{found[1]}; {reason}")
+            return Proposal(advice=f"add an {found[2]} rule with action=allow to network ACL #{found[1]}; {reason}")
         if need.acl.priority >= _ALLOW_PRIORITY:
-            return Fix(advice="no rule that allows can outrank that rule; narrow or remove it")
+            return Proposal(advice="no rule that allows can outrank that rule; narrow or remove it")
         way, port, field = "ingress", need.outport, "outport"
         if not self._acl_of(network, port, way):
             way, port, field = "egress", need.inport, "inport"
         group = self._acl_of(network, port, way)
         if not group or port is None or need.is_reply or need.protocol not in ("tcp", "udp", "icmp"):
-            return Fix(advice="add a rule with action=allow for the request to a network ACL of the instance")
+            return Proposal(advice="add a rule with action=allow for the request to a network ACL of the instance")
         fact = f"no {way} rule in the network ACLs of {called(port)} allows it"
         if way == "egress" and need.outport and need.outport.chassis not in ("", port.chassis):
-            return Fix(fact, advice=f"egress rules do not apply between hosts; give {called(need.outport)} an ACL with an ingress rule")
+            return Proposal(
+                fact, advice=f"egress rules do not apply between hosts; give {called(need.outport)} an ACL with an ingress rule"
+            )
         match = f"{field} == @{group} && {address_match(need, 'src')} && {address_match(need, 'dst')} && {need.traffic}"
         rows = "acl-add", group, need.acl.direction, _ALLOW_PRIORITY, match, "allow-related"
         protocol = f"{need.protocol} destination_port={need.number}" if need.number else f"icmp{need.version}"
         line = f"network acl rule add ACL {way} action=allow source={need.source} destination={need.destination} protocol={protocol}"
-        return Fix(fact, (self._command(rows, line, group, placeholder_notes(need)),))
+        return Proposal(fact, (self._command(rows, line, group, placeholder_notes(need)),))
 
-    def _add_forward(self, need: needs.Publish) -> Fix:
+    def _add_forward(self, need: needs.Publish) -> Proposal:
         fact = f"{called(need.port)} has no network forward, and {need.address} is a private address"
         if need.protocol not in ("tcp", "udp"):
-            return Fix(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
+            return Proposal(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
         rows = self._forward_rows(need, need.router, need.external, need.address)
         note = f"LISTEN_ADDRESS is a free address that the uplink routes to this network; a test uses {need.external} for it"
         create = self._command((), "network forward create NETWORK LISTEN_ADDRESS", need.router, [note])
         line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
-        return Fix(fact, (create, self._command(rows, line, need.router)))
+        return Proposal(fact, (create, self._command(rows, line, need.router)))
 
     def _forward_rows(self, need: needs.Publish, row: str, listen: str, target: str) -> list[str]:
         """A forward is a load balancer on the router and the inner switch of the network that the name `row` belongs to."""

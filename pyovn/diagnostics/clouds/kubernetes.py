@@ -6,12 +6,13 @@ import json
 from collections.abc import Iterator
 from zlib import crc32
 
+from pyovn.catalogue.fix import Fix, with_blanks
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import (
     Cloud,
-    Fix,
     Ids,
+    Proposal,
     Rank,
     address_match,
     causing,
@@ -26,7 +27,7 @@ from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import CIDR, Command, command
+from pyovn.diagnostics.network.words import CIDR
 from pyovn.logical.lexer import quote
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
@@ -114,7 +115,7 @@ class Kubernetes(Cloud):
     def name_server(self, network: ReadNetwork) -> str:
         return self.address_of(network, "kube-system/kube-dns") or self.address_of(network, "openshift-dns/dns-default")
 
-    def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
+    def fix(self, network: ReadNetwork, need: needs.Need, direct: Fix) -> Proposal:
         match need:
             case needs.Allow() if not need.is_reply:
                 kind = need.acl.external_ids.get(_KIND)
@@ -123,14 +124,18 @@ class Kubernetes(Cloud):
                 if kind == "EgressFirewall":
                     return _add_firewall_rule(network, need)
                 if kind in _POLICIES:
-                    return Fix(advice="the cluster's administrator must narrow that rule, or put an exception before it")
+                    return Proposal(advice="the cluster's administrator must narrow that rule, or put an exception before it")
             case needs.EnableDhcp():
-                return Fix(advice="none for an ordinary pod, which gets its addresses from the CNI plugin; only KubeVirt's VMs use DHCP")
+                return Proposal(
+                    advice="none for an ordinary pod, which gets its addresses from the CNI plugin; only KubeVirt's VMs use DHCP"
+                )
             case needs.Listen():
                 return _add_service_port(network, need)
             case needs.AddBackend():
-                return Fix(advice="make sure that the Service's selector matches a ready pod; with the traffic policy Local, on this node")
-        return Fix()
+                return Proposal(
+                    advice="make sure that the Service's selector matches a ready pod; with the traffic policy Local, on this node"
+                )
+        return Proposal()
 
 
 def _pod(network: ReadNetwork, port: LogicalPort | None) -> str:
@@ -144,7 +149,7 @@ def _role(network: ReadNetwork, port: LogicalPort) -> str:
     return ids.get(f"{_OWN}role", "") if ids.get(f"{_OWN}network", _DEFAULT) != _DEFAULT else _DEFAULT
 
 
-def _labelled(pod: str) -> tuple[Command, dict[str, object]]:
+def _labelled(pod: str) -> tuple[Fix, dict[str, object]]:
     """The command that gives a pod a label of its own, and the selector for that label."""
     namespace, _, name = pod.partition("/")
     value = name[-_MAX_LABEL:].lstrip("-.")
@@ -157,14 +162,14 @@ def _compact(value: object) -> str:
     return json.dumps(value, separators=(",", ":"))
 
 
-def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
+def _add_policy(network: ReadNetwork, need: needs.Allow) -> Proposal:
     """Add a NetworkPolicy for one pod, one peer and one port."""
     acl, is_ingress = need.acl, need.acl.direction == "to-lport"
     port, way, side, remote = (
         (need.outport, "ingress", "src", need.source) if is_ingress else (need.inport, "egress", "dst", need.destination)
     )
     if port is None or not (pod := _pod(network, port)):
-        return Fix()
+        return Proposal()
     owners = [ids_of(network, nb.PortGroup, uuid=group.uuid) for group in port_groups(network, port)]
     policies = sorted(ids.get(_NAME, "").replace(":", "/") for ids in owners if ids.get(_KIND) == "NetworkPolicy")
     role = _role(network, port)
@@ -174,9 +179,9 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
         # ovn-kubernetes writes the same rows for both kinds. A NetworkPolicy would isolate the pod on its primary network.
         attachment = ids_of(network, nb.LogicalSwitchPort, name=port.name).get(f"{_OWN}nad", "this network")
         otherwise = "" if role else ", or in a NetworkPolicy if that is the pod's primary network"
-        return Fix(fact, advice=f"add an {way} rule that allows it in a MultiNetworkPolicy for {attachment}{otherwise}")
+        return Proposal(fact, advice=f"add an {way} rule that allows it in a MultiNetworkPolicy for {attachment}{otherwise}")
     if not need.number:
-        return Fix(fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols")
+        return Proposal(fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols")
 
     label, selector = _labelled(pod)
     commands, notes, addresses = [label], placeholder_notes(need), address_match(need, side)
@@ -196,7 +201,7 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
     manifest = _compact({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec})
     match = f"{'outport' if is_ingress else 'inport'} == {quote(port.name)} && ({addresses}) && {need.traffic}"
     rows = _acl_beside(network, acl, acl.priority + 1, match, "allow-related")
-    return Fix(fact, (*commands, Command(f"{command('echo', manifest)} | kubectl apply -f -", rows, notes=tuple(notes))))
+    return Proposal(fact, (*commands, causing(rows, "echo", with_blanks(manifest, CIDR), notes=notes, shell=" | kubectl apply -f -")))
 
 
 def _known_pods(network: ReadNetwork, port: LogicalPort) -> Iterator[LogicalPort]:
@@ -215,12 +220,12 @@ def _acl_beside(network: ReadNetwork, acl: nb.ACL, priority: int, match: str, ac
     return [*stage, f"--tier={acl.tier}", "acl-add", group.name, acl.direction, priority, match, action] if group else None
 
 
-def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
+def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     """Insert a rule just before the one that denies the packet."""
     acl, ids = need.acl, need.acl.external_ids
     group = network.northbound.one(nb.PortGroup, "acls", acl.uuid)
     if not need.number or group is None or not {_NAME, "rule-index"} <= ids.keys():
-        return Fix(advice="put an Allow rule before that rule")
+        return Proposal(advice="put an Allow rule before that rule")
     match = f"{address_match(need, 'dst')} && inport == @{group.name} && {need.traffic}"
     rows = _acl_beside(network, acl, acl.priority, match, "allow") or []
     for later in network.northbound.among(nb.ACL, "_uuid", group.acls):
@@ -230,21 +235,21 @@ def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
     rule = {"type": "Allow", "to": {"cidrSelector": prefix(need.destination)}, "ports": ports}
     notes = [*placeholder_notes(need), f"the rule applies to all pods of the namespace {ids[_NAME]}, on all nodes"]
     words = _insertion("egressfirewall", f"{ids[_NAME]}/default", f"/spec/egress/{ids['rule-index']}", rule)
-    return Fix(commands=(causing(rows, *words, notes=notes),))
+    return Proposal(commands=(causing(rows, *words, notes=notes),))
 
 
-def _add_service_port(network: ReadNetwork, need: needs.Listen) -> Fix:
+def _add_service_port(network: ReadNetwork, need: needs.Listen) -> Proposal:
     balancer, ids = need.balancer, ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid)
     service = ids.get(_SERVICE) if ids.get(f"{_OWN}kind") == "Service" else None
     if not service or not balancer.name.endswith(f"_{need.protocol.upper()}_cluster") or not all(balancer.vips.values()):
-        return Fix(advice=f"use one of these ports, or add {need.protocol}/{need.number} to a Service")
+        return Proposal(advice=f"use one of these ports, or add {need.protocol}/{need.number} to a Service")
     rows: list[object] = []
     for vip, backends in balancer.vips.items():
         targets = ",".join(with_port(without_port(each), need.number) for each in backends.split(","))
         rows += "--", "--may-exist", "lb-add", balancer.uuid, with_port(without_port(vip), need.number), targets, need.protocol
     port = {"name": f"{need.protocol}-{need.number}", "protocol": need.protocol.upper(), "port": need.number}
     notes = ["the port opens on all nodes, and also to the outside unless the Service is of type ClusterIP; its other ports need names"]
-    return Fix(commands=(causing(rows, *_insertion("service", service, "/spec/ports/-", port), notes=notes),))
+    return Proposal(commands=(causing(rows, *_insertion("service", service, "/spec/ports/-", port), notes=notes),))
 
 
 def _insertion(kind: str, key: str, path: str, value: object) -> list[str]:

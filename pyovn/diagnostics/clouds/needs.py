@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pyovn.catalogue.fault import Need as Need
-from pyovn.catalogue.fault import Rebind as Rebind
+from pyovn.catalogue.fix import Need as Need
+from pyovn.catalogue.fix import Rebind as Rebind
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.schemas import nb
 

@@ -4,14 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.catalogue.fix import Blank, Fix
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.clouds import needs
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, Rank, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
+from pyovn.diagnostics.clouds.cloud import (
+    Cloud,
+    Ids,
+    Proposal,
+    Rank,
+    address_match,
+    causing,
+    ids_of,
+    placeholder_notes,
+    port_groups,
+    prefix,
+)
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command, called
+from pyovn.diagnostics.network.words import called
 from pyovn.ovsdb.data.types import is_uuid
 from pyovn.ovsdb.row import NO_UUID, Table
 from pyovn.schemas import nb
@@ -109,25 +121,25 @@ class OpenStack(Cloud):
                 addresses.append(row.external_ids.get("neutron:vip", ""))
         return next(iter(addresses), "")
 
-    def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
+    def fix(self, network: ReadNetwork, need: needs.Need, direct: Fix) -> Proposal:
         match need:
             case needs.Allow():
                 return _add_rule(network, need)
             case needs.EnablePort(port=port):
-                return _fix("", direct.words, "port set --enable", port.name)
+                return _fix("", direct.change, "port set --enable", port.name)
             case needs.EnableRouter(router=router):
-                return _fix(f"{_router(network, router)} is disabled", direct.words, "router set --enable", _id(router))
+                return _fix(f"{_router(network, router)} is disabled", direct.change, "router set --enable", _id(router))
             case needs.EnableDhcp(port=port, address=address):
                 note = f"SUBNET is the subnet of {address} in: openstack subnet list --network {_id(network.datapath(port.datapath).name)}"
-                return _fix(f"DHCP is disabled in the subnet of {address}", None, "subnet set --dhcp SUBNET", note=note)
+                return _fix(f"DHCP is disabled in the subnet of {address}", None, "subnet set --dhcp", Blank("SUBNET"), note=note)
             case needs.AllowAddress(port=port, address=address):
                 fact = f"{address} is neither a fixed IP nor an allowed address pair of {called(port)}"
                 note = f"the security groups of {called(port)} then also apply to {address}"
-                return _fix(fact, direct.words, "port set --allowed-address", f"ip-address={address}", port.name, note=note)
+                return _fix(fact, direct.change, "port set --allowed-address", f"ip-address={address}", port.name, note=note)
             case needs.Rebind(port=port, host=host) if host:
                 return _fix("", None, "port set --host", host, port, note="do not run this while the instance migrates")
             case needs.PlugLocalPort(host=host):
-                return Fix(advice=f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}")
+                return Proposal(advice=f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}")
             case needs.Connect():
                 return _add_subnet(network, need)
             case needs.RemoveRoute():
@@ -137,14 +149,14 @@ class OpenStack(Cloud):
             case needs.Publish() if ":" not in need.address:
                 return _associate(need, direct)
             case needs.Listen(protocol=protocol, number=number):
-                return Fix(advice=f"add a listener or a port forwarding for {protocol}/{number}")
+                return Proposal(advice=f"add a listener or a port forwarding for {protocol}/{number}")
             case needs.AddBackend():
-                return Fix(advice="add a member to the listener's pool")
-        return Fix()
+                return Proposal(advice="add a member to the listener's pool")
+        return Proposal()
 
 
-def _fix(sentence: str, rows: Iterable[object] | None, verb: str, *arguments: object, note: str = "") -> Fix:
-    return Fix(sentence, (causing(rows, "openstack", *verb.split(), *arguments, notes=[note] if note else []),))
+def _fix(sentence: str, rows: Iterable[object] | None, verb: str, *arguments: object, note: str = "") -> Proposal:
+    return Proposal(sentence, (causing(rows, "openstack", *verb.split(), *arguments, notes=[note] if note else []),))
 
 
 def _router(network: ReadNetwork, name: str) -> str:
@@ -155,21 +167,21 @@ def _is_security_group(network: ReadNetwork, group: nb.PortGroup) -> bool:
     return _is_group(group.name) and _GROUP in ids_of(network, nb.PortGroup, uuid=group.uuid)
 
 
-def _add_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
+def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     """Add a rule to the port's smallest security group."""
     is_ingress = need.acl.direction == "to-lport"
     port, way = (need.outport, "ingress") if is_ingress else (need.inport, "egress")
     if _FIREWALL_RULE in need.acl.external_ids:
-        return Fix(advice=f"put a rule that allows it into the {way} policy of that firewall group, before any rule that denies it")
+        return Proposal(advice=f"put a rule that allows it into the {way} policy of that firewall group, before any rule that denies it")
     if port is None or need.acl.priority >= _RULE_PRIORITY:
-        return Fix(advice="no security group rule outranks this ACL; change the firewall rule behind it, or remove it if it has none")
+        return Proposal(advice="no security group rule outranks this ACL; change the firewall rule behind it, or remove it if it has none")
     holder = network.northbound.one(nb.PortGroup, "acls", need.acl.uuid)
     is_default = need.acl.uuid == NO_UUID or (holder is not None and holder.name == _DEFAULT_DROP)
     if not is_default and not (holder and _is_security_group(network, holder)):
-        return Fix()
+        return Proposal()
     groups = [group for group in port_groups(network, port) if _is_security_group(network, group)]
     if not groups:
-        return Fix(f"{called(port)} has port security, but no security group", advice="give its port a security group that allows it")
+        return Proposal(f"{called(port)} has port security, but no security group", advice="give its port a security group that allows it")
     rules = network.northbound.among(nb.ACL, "_uuid", [acl for group in groups for acl in group.acls])
     is_stateless = any(rule.action == "allow-stateless" for rule in rules)
     subject = f"no {way} rule in the {'stateless ' * is_stateless}security groups of {called(port)}"
@@ -188,10 +200,10 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
     protocol = "ipv6-icmp" if (need.protocol, need.version) == ("icmp", 6) else need.protocol
     verb = f"openstack security group rule create --{way} --ethertype IPv{need.version} --protocol {protocol}"
     options = ["--dst-port", numbers] if need.number else []
-    return Fix(fact, (causing(rows, *verb.split(), *options, "--remote-ip", prefix(remote), _id(group.name), notes=notes),))
+    return Proposal(fact, (causing(rows, *verb.split(), *options, "--remote-ip", prefix(remote), _id(group.name), notes=notes),))
 
 
-def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Fix:
+def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Proposal:
     """Attach the subnet to the other end's router, if both ends are of one project."""
     switch, port = network.datapath(need.port.datapath), network.northbound.named(nb.LogicalSwitchPort, need.port.name)
     fact = f"the subnet of {need.address} in network {called(switch)} is not attached to a router"
@@ -199,34 +211,38 @@ def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Fix:
     is_one_project = need.peer is not None and _project(network, need.peer) == _project(network, need.port)
     routers = {side.datapath for side, _ in network.routers(need.peer.datapath)} if need.peer and is_one_project else set()
     if len(routers) != 1 or dhcp is None or "router" not in dhcp.options or not is_within(need.address, dhcp.cidr):
-        return Fix(fact, advice="choose a router, and add the subnet to it")
+        return Proposal(fact, advice="choose a router, and add the subnet to it")
     router, link = network.datapath(routers.pop()).name, f"lrp-{dhcp.uuid}"
     gateway = f"{dhcp.options['router']}/{dhcp.cidr.partition('/')[2]}"
     rows = "lrp-add", router, link, "fa:16:3f:00:00:01", gateway, "--", "lsp-add-router-port", switch.name, dhcp.uuid, link
-    return _fix(fact, rows, "router add subnet", _id(router), ids_of(network, nb.DHCPOptions, uuid=dhcp.uuid).get("subnet_id", "SUBNET"))
+    return _fix(
+        fact, rows, "router add subnet", _id(router), ids_of(network, nb.DHCPOptions, uuid=dhcp.uuid).get("subnet_id", Blank("SUBNET"))
+    )
 
 
 def _project(network: ReadNetwork, port: LogicalPort) -> str | None:
     return ids_of(network, nb.LogicalSwitchPort, name=port.name).get(_PROJECT)
 
 
-def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Command) -> Fix:
+def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Fix) -> Proposal:
     route, ids = need.route, ids_of(network, nb.LogicalRouterStaticRoute, uuid=need.route.uuid)
     if "neutron:is_ext_gw" in ids:
-        return Fix(advice="correct the gateway of the external subnet")
+        return Proposal(advice="correct the gateway of the external subnet")
     if "neutron:is_static_route" not in ids:
-        return Fix(advice=f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it there, else in OVN")
+        return Proposal(
+            advice=f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it there, else in OVN"
+        )
     setting, note = f"destination={route.ip_prefix},gateway={route.nexthop}", f"this reroutes all traffic to {route.ip_prefix}"
-    return _fix("", direct.words, "router remove route --route", setting, _id(need.router), note=note)
+    return _fix("", direct.change, "router remove route --route", setting, _id(need.router), note=note)
 
 
-def _enable_snat(network: ReadNetwork, need: needs.Masquerade) -> Fix:
+def _enable_snat(network: ReadNetwork, need: needs.Masquerade) -> Proposal:
     router = network.northbound.named(nb.LogicalRouter, need.router)
     if router is None or any(rule.type == "snat" for rule in network.northbound.among(nb.NAT, "_uuid", router.nat)):
-        return Fix(advice="attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration")
+        return Proposal(advice="attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration")
     fact = f"the sender has no floating IP, and SNAT is disabled on {_router(network, need.router)}"
     if sum(_is_gateway(network, port) for port in network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)) > 1:
-        return Fix(fact, advice="enable SNAT on the router, and name all its external gateways, because Neutron removes the others")
+        return Proposal(fact, advice="enable SNAT on the router, and name all its external gateways, because Neutron removes the others")
     rows = "lr-nat-add", need.router, "snat", need.external, "0.0.0.0/0"
     return _fix(fact, rows, "router set --enable-snat --external-gateway", _id(need.uplink), _id(need.router))
 
@@ -241,10 +257,10 @@ def _is_gateway(network: ReadNetwork, port: nb.LogicalRouterPort) -> bool:
     return side is None or bool(network.localnets(side.datapath))
 
 
-def _associate(need: needs.Publish, direct: Command) -> Fix:
+def _associate(need: needs.Publish, direct: Fix) -> Proposal:
     fact = f"{called(need.port)} has no floating IP, and {need.address} is a private address"
-    if not direct.is_complete:
-        return Fix(fact, advice="attach its subnet to a router with an external gateway, and associate a floating IP")
+    if not direct.is_testable:
+        return Proposal(fact, advice="attach its subnet to a router with an external gateway, and associate a floating IP")
     rows = "lr-nat-add", need.router, "dnat_and_snat", need.external, need.address
     note = f"FLOATING_IP is an unused floating IP of the project; a test uses {need.external} for it"
-    return _fix(fact, rows, "floating ip set --port", need.port.name, "--fixed-ip-address", need.address, "FLOATING_IP", note=note)
+    return _fix(fact, rows, "floating ip set --port", need.port.name, "--fixed-ip-address", need.address, Blank("FLOATING_IP"), note=note)

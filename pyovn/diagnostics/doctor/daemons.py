@@ -10,6 +10,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
+from pyovn.catalogue.fix import Blank, with_blanks
 from pyovn.core.listing import counted
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
@@ -27,8 +28,9 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
-_REMOTE_FIX = (
-    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
+_REMOTE_FIX = with_blanks(
+    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network",
+    "REMOTE",
 )
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
@@ -118,20 +120,23 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
 
 def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
     """The cause and the fix, if a connection with these TLS files has failed because of a key or certificate."""
-    key, own, authority = (files.get(option, "FILE") for option in TLS_OPTIONS)
-    replace = command("cp", "NEW_CERTIFICATE", own) + " && ovn-ctl restart_controller"
+    key, own, authority = (files.get(option, Blank("FILE")) for option in TLS_OPTIONS)
+    replace = command("cp", Blank("NEW_CERTIFICATE"), own) + " && ovn-ctl restart_controller"
     # OpenSSL finds no certificate for a key of another algorithm.
     if re.search("key (values|type) mismatch|no certificate assigned", failure):
         return f"the key {key} does not match the certificate {own}", f"{replace}  # one for that key; or restore the right key"
     if "must be configured to use SSL" in failure:
-        return "it lacks TLS files", "ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE"
+        return "it lacks TLS files", with_blanks("ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE")
     if failure.startswith(UNUSABLE_TLS_FILES):
         advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
         return "its TLS files cannot be loaded", f"{command('ls', '-l', key, own, authority)}  # {advice}"
     if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
         return f"the server's certificate or the CA in {authority} is not valid now", "date  # if that is right, renew the certificate"
     if "certificate verify failed" in failure:
-        fix = f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ovn-ctl restart_controller  # if the server is the right one"
+        fix = with_blanks(
+            f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ovn-ctl restart_controller  # if the server is the right one",
+            "SERVER_CA_CERTIFICATE",
+        )
         return f"the CA file {authority} does not cover the server's certificate", fix
     if re.search(r"\balert\b.*(certificate|unknown ca|decrypt error|access denied)", failure):
         return f"the server refuses the certificate {own}", f"{replace}  # from a CA that the server trusts; also check the clocks"
@@ -171,7 +176,7 @@ def _wrong_certificate(node: Node) -> Finding | None:
         given = next(iter(re.findall(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)), "")
         if given != name and (_logs_refusal(node, given) or (_has_role(node, remotes) and _is_stuck(node))):
             problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
-            fix = command("cp", "NEW_CERTIFICATE", path) + " && ovn-ctl restart_controller"
+            fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && ovn-ctl restart_controller"
             fix += f"  # with the common name {name}; or restore the system-id, if that has changed"
             return Finding(problem, f"{path} has the common name `{given}`, and RBAC requires the system-id", fix)
     return None
@@ -274,7 +279,10 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         seconds = RECOVERY_S if cluster else SETTLING_S
         if not (cluster and cluster.fault) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
             evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
-            fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
+            fix = with_blanks(
+                f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members",
+                "REMOTES",
+            )
             problem = f"ovn-northd is not connected to the {name} database"
             yield _older_cluster(node, "ovn-northd", short, problem) or Finding(problem, evidence, fix)
 
@@ -334,12 +342,12 @@ def certificates(node: Node) -> Iterator[Finding]:
         except CannotCheck:
             # On other machines the daemon may run in a container, whose files this command cannot see.
             if node.settled_clusters and failure_of(partial(node.system.read, path)).endswith("No such file or directory"):
-                fix = command("scp", f"MEMBER:{path}", path) + "  # and its key; then restart this member's servers"
+                fix = command("scp", Blank("MEMBER") + f":{path}", path) + "  # and its key; then restart this member's servers"
                 yield Finding(f"{path} is missing, so this member cannot use TLS", "its options or the cluster's table SSL name it", fix)
                 continue
             if failure_of(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
                 raise
-            fix = command("cp", "BACKUP", path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
+            fix = command("cp", Blank("BACKUP"), path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
             yield Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
             continue
         days = (end_s - node.system.now()) / DAY_S
@@ -357,7 +365,7 @@ def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Finding]:
     file = revocation_file(ca_cert)
     if node.system.exists(marker := revocation_marker(file)) and not node.system.exists(file):
         problem = f"the revocation list {file} is missing, so a server that starts without it refuses all TLS clients"
-        fix = command("cp", "BACKUP", file) + "  # an empty file instead accepts all revoked certificates again"
+        fix = command("cp", Blank("BACKUP"), file) + "  # an empty file instead accepts all revoked certificates again"
         yield Finding(problem, f"{marker} shows that certificates have been revoked", fix)
 
 
@@ -372,7 +380,7 @@ def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
         return "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host"
     has_joined = node.is_host and node.system.exists(f"{node.ovn_directory}/host-cacert.pem")
     if not has_joined or not is_from_invitation("ovn-controller", SWITCH, "host-cert", "central-cacert"):
-        return command("cp", "NEW_CERTIFICATE", path) + "  # from the CA that issued it; upstream's daemons may then need a restart"
+        return command("cp", Blank("NEW_CERTIFICATE"), path) + "  # from the CA that issued it; upstream's daemons may then need a restart"
     if has_expired:
         invite = command("ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings))
         return f"{invite}  # on the central node, and then on this host: ovn-ctl join TOKEN"

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import with_blanks
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.network.view import datapath_of
@@ -97,7 +98,9 @@ def slow_path(node: Node) -> Iterator[Finding]:
     is_upstream = "pyovn" not in node.switch_version
     if not is_upstream and node.reply("ovs-vswitchd", "upcall/show-compiled") == "false":
         problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
-        yield Note(problem, "ovs-appctl upcall/show-compiled prints false", "PYOVN_COMPILED=1 pipx install --force SOURCE")
+        yield Note(
+            problem, "ovs-appctl upcall/show-compiled prints false", with_blanks("PYOVN_COMPILED=1 pipx install --force SOURCE", "SOURCE")
+        )
 
     def lost() -> int:
         datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
@@ -110,5 +113,7 @@ def slow_path(node: Node) -> Iterator[Finding]:
     if before and (more := lost() - before) > 0:
         evidence = f"dpctl/show counted {more} more lost packets within {SAMPLE_S} s"
         yield Finding(
-            "the slow path is overloaded and loses packets", evidence, "ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N"
+            "the slow path is overloaded and loses packets",
+            evidence,
+            with_blanks("ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N", "DEVICE", "N"),
         )

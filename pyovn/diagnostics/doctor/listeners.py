@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.catalogue.fix import Blank
 from pyovn.catalogue.hosts import Host
 from pyovn.core.listing import some_of
 from pyovn.core.remote import RemoteError, parse_remote
@@ -122,7 +123,7 @@ def _certified_names(node: Node) -> set[str]:
 
 def _fix(node: Node) -> str:
     files = [f"{node.ovn_directory}/{name}.pem" for name in ("central-privkey", "central-cert", "pki/switchca/cacert")]
-    end = "PORT:[::]" if 6 in ip_versions(node) else "PORT"
+    end = Blank("PORT") + (":[::]" if 6 in ip_versions(node) else "")
     if not all(map(node.system.exists, files)):
-        return f"{command('ovn-sbctl', 'set-connection', f'ptcp:{end}')}{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
-    return command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", f"pssl:{end}") + _PORT_NOTE
+        return command("ovn-sbctl", "set-connection", "ptcp:" + end) + f"{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
+    return command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", "pssl:" + end) + _PORT_NOTE

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
+from pyovn.catalogue.fix import Fix
 from pyovn.diagnostics.clouds.cloud import Cloud
 from pyovn.diagnostics.clouds.known import display_name, owner_of
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command
 from pyovn.schemas import nb, sb
 
 
 def with_owners_fix(node: Node, finding: Finding) -> Finding:
     direct = finding.fix
-    if not isinstance(direct, Command) or (cloud := _cloud(node, finding.port)) is None:
+    if not isinstance(direct, Fix) or not direct.details.is_northbound or (cloud := _cloud(node, finding.port)) is None:
         return finding
     subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
     return finding._replace(fix=cloud.fix_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject))

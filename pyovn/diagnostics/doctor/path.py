@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Fate
-from pyovn.catalogue.fault import HostCommand
+from pyovn.catalogue.fix import Fix
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
@@ -139,7 +139,7 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
 
 def _is_tunnel_down(answer: Answer) -> bool:
     """Whether an answer blames a host's tunnels, without knowing a setting that is wrong."""
-    is_known = any(isinstance(each, HostCommand) for each in answer.remedy)
+    is_known = any(isinstance(each, Fix) and each.words[0] == "ovs-vsctl" for each in answer.remedy)
     return answer.row is not None and (answer.row.table, answer.row.column) == ("Chassis", "encaps") and not is_known
 
 

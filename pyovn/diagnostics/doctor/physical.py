@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Iterator
 
-from pyovn.catalogue.hosts import mapping_fix, missing_bridge, unmapped
+from pyovn.catalogue.fix import Blank, joined, with_blanks
+from pyovn.catalogue.hosts import as_similar_name, mapping_fix, missing_bridge, unmapped
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.core.value import replace
@@ -108,7 +109,7 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
             fault = missing_bridge(node.configured, network)
             unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
             if meant := nearest(bridge, unused, 0.8):
-                fault = replace(fault, remedy=(mapping_fix("", mapped_bridges(node) | {network: meant[0]}).line(),))
+                fault = replace(fault, remedy=(mapping_fix("", mapped_bridges(node) | {network: as_similar_name(meant[0], "BRIDGE")}),))
             yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
         findings = list(_down_uplinks(node, bridge))
@@ -131,7 +132,7 @@ def _add_uplink(node: Node, bridge: str) -> str:
         if not is_used and "LOWER_UP" in device["flags"] and node.system.exists(f"/sys/class/net/{name}/device"):
             spare.append(name)
     if len(spare) != 1:
-        return vsctl("add-port", bridge, "DEVICE")
+        return vsctl("add-port", bridge, Blank("DEVICE"))
     return vsctl("add-port", bridge, spare[0]) + "  # the only unused network card with a link; check that it is on that network"
 
 
@@ -206,7 +207,15 @@ def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
             for port in _sharing_mac(node, bridge):
                 problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
                 evidence = "both have the same MAC address, and table 0 has only one flow"
-                yield Finding(problem, evidence, "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge")
+                yield Finding(
+                    problem,
+                    evidence,
+                    with_blanks(
+                        "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge",
+                        "NAMESPACE",
+                        "OVNKUBE_NODE_POD",
+                    ),
+                )
 
 
 def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
@@ -265,8 +274,8 @@ def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
     for link, reason in routed_switches(node, lacking):
         if link.receiver and node.is_elsewhere(link.receiver):
             missing.setdefault(lacking[link.side.datapath], f"{reason}, and that router port has reside-on-redirect-chassis")
-    wanted = ",".join(f"{network}:{mac}" for network, mac in (macs | dict.fromkeys(missing, "MAC")).items())
-    setting = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}")
+    wanted = joined(",", (f"{network}:" + mac for network, mac in (macs | dict.fromkeys(missing, Blank("MAC"))).items()))
+    setting = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted)
     for network, reason in missing.items():
         # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent to it.
         fix = f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  # with an unused unicast address"
@@ -287,8 +296,8 @@ def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) ->
     routed = routed_switches(node, [switch for switch in switches if switches[switch] in shared])
     reasons = {switches[link.side.datapath]: reason for link, reason in routed if not link.receiver}
     for network, reason in reasons.items():
-        wanted = ",".join(f"{each}:{mac}" for each, mac in (macs | {network: "MAC"}).items())
-        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}") + "  # with an unused unicast address"
+        wanted = joined(",", (f"{each}:" + mac for each, mac in (macs | {network: Blank("MAC")}).items()))
+        fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-chassis-mac-mappings=" + wanted) + "  # with an unused unicast address"
         evidence = f"{reason}; physical switches then see one address move between ports, and some block it"
         yield Note(f"{shared[network]} on the physical network {network}", evidence, fix)
 

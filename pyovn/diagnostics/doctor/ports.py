@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.catalogue.fix import Blank, Guess, northbound_changes, with_blanks
 from pyovn.catalogue.placement import changed_hostname
 from pyovn.catalogue.ports import (
     Port,
@@ -21,7 +22,7 @@ from pyovn.diagnostics.clouds.known import is_left_plugged
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.network.words import Command, command, nearest, vsctl
+from pyovn.diagnostics.network.words import command, nearest, vsctl
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch
@@ -42,7 +43,7 @@ def devices(node: Node) -> Iterator[Finding]:
         elif _is_down(node, row):
             yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
         elif row.type != "internal" and row.link_state == "down":
-            fix = "ip link set DEVICE up  # in the VM or container"
+            fix = with_blanks("ip link set DEVICE up  # in the VM or container", "DEVICE")
             yield Finding(f"the device {name} of {port} is down", "it has no carrier", fix, port)
     usable: dict[str, list[str]] = {}
     for row in node.bridges.get(node.integration_bridge, ()):
@@ -50,7 +51,7 @@ def devices(node: Node) -> Iterator[Finding]:
             usable.setdefault(InterfaceIds.iface_id(row.external_ids), []).append(row.name)
     for port, names in usable.items():
         if port and len(names) > 1:
-            fix = "ovs-vsctl del-port DEVICE  # the one that the VM does not use"
+            fix = with_blanks("ovs-vsctl del-port DEVICE  # the one that the VM does not use", "DEVICE")
             yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
     for bridge, rows in node.bridges.items():
         for row in rows:
@@ -73,7 +74,8 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
             yield finding_of(foreign_interface(port, node.plugged[port].name, owner), evidence, port)
         elif fault:
             other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
-            yield Finding(fault.sentence, evidence, Command(f"{fault.remedy[0]}  # {other_way}", notes=(other_way,)), port)
+            (fix,) = northbound_changes(fault.remedy)
+            yield Finding(fault.sentence, evidence, fix.but(advice=other_way, notes=(other_way,)), port)
 
 
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -160,7 +162,8 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
     else:
         unbound = [row.logical_port for row in node.unbound_ports]
         owner = port_with_mac(node.unbound_ports, parse_mac(InterfaceIds.attached_mac(interface.external_ids)))
-        fix = interface_fix(device, {InterfaceIds.iface_id: owner or [*nearest(port, unbound, 0.6), "PORT"][0]}).line()
+        similar = (Guess(name, "PORT", "it is an unbound port with a similar name") for name in nearest(port, unbound, 0.6))
+        fix = interface_fix(device, {InterfaceIds.iface_id: owner or next(similar, Blank("PORT"))})
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 

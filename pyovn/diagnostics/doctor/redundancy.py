@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import Blank, with_blanks
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, failure_of
 from pyovn.diagnostics.network.words import command
@@ -59,7 +60,9 @@ def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str
     return Finding(
         f"this machine's server of {database} has formed a second cluster, at the address of a member of another one",
         f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to {status.address}",
-        f"{' && '.join(steps)} && ovn-ctl start_{short}_ovsdb --db-{short}-cluster-remote-addr=IP  # with its other options and the "
+        f"{' && '.join(steps)} && ovn-ctl start_{short}_ovsdb --db-{short}-cluster-remote-addr="
+        + Blank("IP")
+        + "  # with its other options and the "
         f"address of a member, after `cluster/kick {database} {status.address}` there; if cluster {other} is obsolete, stop it instead",
     )
 
@@ -120,9 +123,9 @@ def replication(node: Node) -> Iterator[Finding]:
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
         if copy.daemon == RELAY:
             source = next((word.split(":", 2)[-1] for word in node.arguments(RELAY) if word.startswith("relay:")), "")
-            fix = f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}"
+            fix = with_blanks(f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}", "REMOTES")
             yield Finding(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
         else:
             short = _SHORT[copy.database]
             problem = f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
-            yield Finding(problem, copy.failure, f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}")
+            yield Finding(problem, copy.failure, with_blanks(f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}", "IP"))

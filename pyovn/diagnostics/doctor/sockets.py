@@ -11,6 +11,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import Blank, joined
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
@@ -98,7 +99,7 @@ def _listener_of(row: sb.Connection, *, is_requested: bool) -> Listener:
         return listener._replace(failure="it is read-only, and hosts must write", fix=command(*change, "read_only=false"))
     if found := re.fullmatch(r"(ptcp|pssl):(.*[.:].*):(\d+)", row.target):
         target = f"{found[1]}:{found[3]}:{found[2]}"
-        return listener._replace(failure="its port must come before its address", fix=command(*change, f"target={atom(target)}"))
+        return listener._replace(failure="its port must come before its address", fix=command(*change, "target=" + atom(target)))
     return listener
 
 
@@ -155,15 +156,15 @@ def _readdressing(node: Node, server: str, listener: Listener) -> str:
     """The command that moves a listener to an address of this machine."""
     is_ipv6 = ":" in listener.address
     own = [address for address in own_addresses(node) if (":" in address) == is_ipv6]
-    address = own[0] if len(own) == 1 else "IP"
-    address, note = f"[{address}]" if is_ipv6 else address, f"give this machine {listener.address}"
+    address = own[0] if len(own) == 1 else Blank("IP")
+    address, note = "[" + address + "]" if is_ipv6 else address, f"give this machine {listener.address}"
     if not listener.row:
         kind = "relay_" * (server == RELAY)
-        option = "" if kind else f"--db-sb-addr={address}"
-        return f"{command('ovn-ctl', f'restart_sb_{kind}ovsdb', *option.split())}  # with its other options and its own address; or {note}"
+        option = [] if kind else ["--db-sb-addr=" + address]
+        return command("ovn-ctl", f"restart_sb_{kind}ovsdb", *option, advice=f"with its other options and its own address; or {note}")
     if server == RELAY or SOUTHBOUND in node.settled_clusters:
         address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address, and be the only row with this port"
     else:
         note = f"and correct the hosts' ovn-remote; or {note}"
-    target = f"{listener.target.partition(':')[0]}:{listener.port}:{address}".rstrip(":")
-    return f"{command('ovn-sbctl', 'set', 'Connection', listener.row, f'target={atom(target)}')}  # {note}"
+    target = joined(":", filter(None, (listener.target.partition(":")[0], str(listener.port), address)))
+    return command("ovn-sbctl", "set", "Connection", listener.row, "target=" + atom(target), advice=note)

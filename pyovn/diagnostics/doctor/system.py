@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fault import as_seen_on
+from pyovn.catalogue.fix import as_seen_on
 from pyovn.diagnostics.database.fetch import PlainFetch
 
 IpObject: TypeAlias = dict[str, Any]
@@ -49,7 +49,7 @@ class Finding(NamedTuple):
     problem: str
     evidence: str
     fix: str
-    """A command that fixes the fault. Upper-case words in it are placeholders."""
+    """A command that fixes the fault. Its placeholders are `Blank`s."""
     port: str = ""
     """The logical port, if the fault concerns only one port."""
     peer: str = ""

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 
 from pyovn.catalogue.evidence import Row
 from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.fix import Blank
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
 from pyovn.catalogue.ports import Port, without_remote_host
@@ -45,7 +46,7 @@ def identity(node: Node) -> Iterator[Finding]:
     if rivals(node) and not any(wrong_endpoints(node)):
         for row in rivals(node):
             problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
-            restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row.name)}")
+            restore = vsctl("set", "Open_vSwitch", ".", "external_ids:system-id=" + atom(row.name))
             yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}")
     if not rivals(node) and node.is_unregistered:
         # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check reports that daemon.
@@ -209,7 +210,7 @@ def transport_zones(node: Node) -> Iterator[Finding]:
 def wrong_endpoints(node: Node) -> Iterator[Finding]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
     own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
-    fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={atom(own[0]) if len(own) == 1 else 'IP'}")
+    fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(own[0] if len(own) == 1 else Blank("IP")))
     for address in sorted(node.configured.ips) or [""]:
         if is_loopback(address):
             if tunnels(node):
@@ -230,7 +231,7 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
             yield finding_of(tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address")
         elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
-            fix = command("ip", "route", "add", remote_of(tunnel), "via", "GATEWAY") + "  # or correct the endpoint's prefix length"
+            fix = command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY")) + "  # or correct the endpoint's prefix length"
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := tunnel.error:
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")

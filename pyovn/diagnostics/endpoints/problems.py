@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from pyovn.catalogue.fix import Fix
 from pyovn.diagnostics.clouds.known import describe, display_name, label, owner_of
 from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref, tables_of
 from pyovn.ovsdb.store import Store
@@ -25,9 +25,9 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
         row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
         name, ids = getattr(row, "name", "") or "", getattr(row, "external_ids", {})
         cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
-        if cloud is None or not isinstance(direct := problem.remedy, Command):
+        if cloud is None or not isinstance(direct := problem.remedy, Fix) or not direct.details.is_northbound:
             yield problem
-        elif southbound and isinstance(direct.need, Rebind) and _is_owned(northbound, direct.need.port):
+        elif southbound and isinstance(direct.details.need, Rebind) and _is_owned(northbound, direct.details.need.port):
             network = ReadNetwork(fetch_in(northbound), fetch_in(southbound))
             yield problem._replace(remedy=cloud.fix_line(network, direct, ""))
         else:

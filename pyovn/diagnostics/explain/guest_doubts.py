@@ -27,7 +27,7 @@ def second_interfaces(question: Question) -> Iterator[Evidence]:
         for report in decode(host.external_ids):
             port = ports.get(report.subject)
             row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
-            if question.on_hosts and port and row and report.remedy == migration_fix(port.name, REQUESTED(row.options), host.name).line():
+            if question.on_hosts and port and row and report.remedy == migration_fix(port.name, REQUESTED(row.options), host.name):
                 places = f"{host_name(question, network.host_of(port))}, which has bound it, and on {host.name}"
                 fact = f"{called(port)} has an interface on {places}; it is cut off if its VM runs on the latter: {report.remedy}"
                 yield Evidence(fact, Row(TABLE, port.name, "options", row.uuid), fate=Fate.AT_RISK)

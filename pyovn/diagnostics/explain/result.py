@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fix import blanks_of, guesses_of
 from pyovn.core.value import Value
 from pyovn.diagnostics.explain.probe_result import ProbeResult
 
@@ -116,6 +117,16 @@ class Answer(Value, frozen=True):
     def reached(self) -> bool:
         """Whether the packet arrives and its reply returns, according to the databases. A *yes* needs `certain` too."""
         return self.verdict.reached
+
+    @property
+    def guesses(self) -> tuple[str, ...]:
+        """A sentence for each guess on which the remedy rests."""
+        return guesses_of(self.remedy)
+
+    @property
+    def blanks(self) -> tuple[str, ...]:
+        """The placeholders in the remedy, for which the user must choose values."""
+        return blanks_of(self.remedy)
 
     @property
     def certain(self) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
@@ -112,7 +113,8 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
         if _may_have_other_server(question, port):
             return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
         used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
-        fitting = next((each.uuid for each in used if each and is_within(addresses[0], each.cidr)), "OPTIONS")
+        covering = (each.uuid for each in used if each and is_within(addresses[0], each.cidr))
+        fitting = next((Guess(uuid, "OPTIONS", "other ports of the subnet use these options") for uuid in covering), Blank("OPTIONS"))
         return Evidence(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),))
     offered = next((each for each in addresses if is_within(each, options.cidr)), None)
     if offered is None:
@@ -174,7 +176,7 @@ def _dns(question: Question, port: LogicalPort) -> Answer:
             answers.append(decide(replace(question, goal=goal, traffic=PacketKind(UDP, CLIENT_PORT, 53))))
     if not answers:
         row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
-        remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=IP"),) if row else ()
+        remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=" + Blank("IP")),) if row else ()
         fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
         return _refusal(question, port, "dns", Evidence(fact, row, remedy, fate=lost_if(bool(leases))))
     verdicts = [each.verdict for each in answers]

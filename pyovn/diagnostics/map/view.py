@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 
+from pyovn.catalogue.fix import is_testable
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
-from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.picture.network import picture
 from pyovn.diagnostics.picture.picture import Picture
 from pyovn.northd.problems.finder import Finder
@@ -93,7 +93,7 @@ class View:
             "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
             "remedy": result.remedy, "depends": result.depends, "notes": notes, "certain": result.certain,
             "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
-            "opens": result.opens, "closes": result.closes, "testable": is_complete(result.remedy) and not result.effect,
+            "opens": result.opens, "closes": result.closes, "testable": is_testable(result.remedy) and not result.effect,
         }).encode()  # fmt: skip
 
     def _places(self, way: Sequence[Hop]) -> list[str]:

@@ -3,37 +3,31 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
-from shlex import quote
+from collections.abc import Iterable
+from typing import Any
 
-from pyovn.catalogue.fault import Command as Command
-from pyovn.catalogue.fault import Need
-from pyovn.catalogue.fault import atom as atom
+from pyovn.catalogue.fix import Blank, Fix, Need, with_blanks
+from pyovn.catalogue.fix import atom as atom
+from pyovn.catalogue.fix import command as command
+from pyovn.catalogue.fix import nbctl as nbctl
 from pyovn.core.listing import counted as counted
 from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.schemas import sb
 
-CIDR = "CIDR"
+CIDR = Blank("CIDR")
 """The placeholder for the addresses that the user means by `internet`."""
 _DIGITS = re.compile("[0-9]+")
 
 
-def command(*words: object) -> str:
-    """A command line, quoted for the shell."""
-    return " ".join(quote(str(word)) for word in words)
-
-
-def nbctl(*words: object, need: Need | None = None) -> str:
-    return Command(command("ovn-nbctl", *words), words, need=need)
-
-
-def nbctl_rule(*words: object, match: str, verdict: str, ipv6: bool, need: Need | None = None) -> Command:
+def nbctl_rule(*words: object, match: str, verdict: str, ipv6: bool, need: Need | None = None) -> Fix:
     """The command that adds an ACL or a policy. If the match has the placeholder `CIDR`, a test uses all addresses."""
     version = 6 if ipv6 else 4
     widest = match.replace(f"== {CIDR}", f"== {any_address(version)}")
-    notes = () if widest == match else (cidr_note(version),)
-    return Command(command("ovn-nbctl", *words, match, verdict), (*words, widest, verdict), need=need, notes=notes)
+    if widest == match:
+        return nbctl(*words, match, verdict, need=need)
+    change = (*map(str, words), widest, verdict)
+    return nbctl(*words, with_blanks(match, CIDR), verdict, need=need, change=change, notes=(cidr_note(version),))
 
 
 def any_address(version: int) -> str:
@@ -44,23 +38,13 @@ def cidr_note(version: int) -> str:
     return f"replace {CIDR} by the addresses to allow; a test uses {any_address(version)}, which is everybody, also other VMs"
 
 
-def notes_of(remedy: Sequence[str]) -> list[str]:
-    """The notes of all commands, without repetitions."""
-    return list(dict.fromkeys(note for each in remedy if isinstance(each, Command) for note in each.notes))
-
-
-def is_complete(remedy: Sequence[str]) -> bool:
-    """Whether a remedy can be tested on a copy of the databases."""
-    return bool(remedy) and all(isinstance(each, Command) and each.is_complete for each in remedy)
-
-
-def set_port(name: str, column: str, value: str, need: Need | None = None) -> str:
+def set_port(name: str, column: str, value: str, **settings: Any) -> Fix:
     """The command that sets a column of a switch's port, or one key of it."""
-    return nbctl("set", "Logical_Switch_Port", name, f"{column}={atom(value)}", need=need)
+    return nbctl("set", "Logical_Switch_Port", name, f"{column}=" + atom(value), **settings)
 
 
-def vsctl(*words: object) -> str:
-    return command("ovs-vsctl", *words)
+def vsctl(*words: object, **settings: Any) -> Fix:
+    return command("ovs-vsctl", *words, **settings)
 
 
 def called(named: Datapath | LogicalPort) -> str:
@@ -71,11 +55,6 @@ def called(named: Datapath | LogicalPort) -> str:
 def place(datapath: Datapath) -> str:
     """The kind and name of a datapath, such as `switch web`."""
     return f"{'router' if datapath.is_router else 'switch'} {called(datapath)}"
-
-
-def on_host(command: str, host: str) -> str:
-    """Append a shell comment that names the host on which to run a command."""
-    return f"{command}  # on {host}"
 
 
 def nearest(text: str, names: Iterable[str], likeness: float) -> list[str]:

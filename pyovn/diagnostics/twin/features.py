@@ -10,7 +10,7 @@ from functools import reduce
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fault import setting_fix
+from pyovn.catalogue.fix import Blank, joined, setting_fix
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -223,11 +223,11 @@ def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
             if has_own_mac(chassis, name):
                 has_own = True
             else:
-                value = ",".join(filter(None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:MAC")))
+                value = joined(",", filter(None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:" + Blank("MAC"))))
                 fixes.append(setting_fix(chassis.hostname or chassis.name, ChassisConfig.ovn_chassis_mac_mappings, value))
     features = [Feature(OWN_MAC, [])] if has_own else []
     if fixes:
-        hosts = some_of(list(dict.fromkeys(fix.host for fix in fixes)))
-        fix = fixes[0]._replace(host=hosts, advice="each with its own unused address")
-        features.append(Feature(ROUTER_MAC, [], remedy=(fix.line(),)))
+        hosts = some_of(list(dict.fromkeys(fix.details.host for fix in fixes)))
+        fix = fixes[0].but(host=hosts, advice="each with its own unused address")
+        features.append(Feature(ROUTER_MAC, [], remedy=(fix,)))
     return features

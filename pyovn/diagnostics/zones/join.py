@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import count
 
-from pyovn.catalogue.fault import Command
+from pyovn.catalogue.fix import Fix
 from pyovn.diagnostics.database.ports import GAP, HOME
 from pyovn.diagnostics.network.provenance import Provenance
 from pyovn.diagnostics.network.view import MACHINES
@@ -82,10 +82,7 @@ class Joined:
         def restored(text: str) -> str:
             return unmarked(names.sub(lambda found: old[found[0]], text))
 
-        if not isinstance(command, Command):
-            return restored(command)
-        words = map(restored, command.words) if command.words or command.is_complete else None
-        return Command(restored(command), words, need=command.need, notes=command.notes)
+        return command.rewritten(restored) if isinstance(command, Fix) else restored(command)
 
     def _name_ports(self) -> None:
         names = {zone: _port_types(zone) for zone in self.zones}

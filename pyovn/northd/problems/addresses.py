@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, is_bound
 from pyovn.northd.router.nat import nat
 from pyovn.query import Engine, index, query
@@ -46,12 +47,12 @@ def _of_port(db: Engine, ref: str) -> Iterator[_Claim]:
     peer = topology.router_port(db, port.peer) if port.peer else None
     if peer and peer.enabled and (place := peer.redirect or topology.gateway_chassis(db, peer.router)):
         owner = _router(db, peer)._replace(switch=port.switch)
-        problem = Problem(PORT, port.name, "", nbctl("set", ROUTER_PORT, peer.name, "mac=MAC"), ref)
+        problem = Problem(PORT, port.name, "", nbctl("set", ROUTER_PORT, peer.name, "mac=" + Blank("MAC")), ref)
         yield from _claims(db, port.switch, [peer.mac], owner._replace(place=place), problem)
-        problem = problem._replace(remedy=nbctl("set", ROUTER_PORT, peer.name, "networks=IP/LENGTH"))
+        problem = problem._replace(remedy=nbctl("set", ROUTER_PORT, peer.name, "networks=" + Blank("IP/LENGTH")))
         yield from _claims(db, port.switch, [network.address for network in (*peer.ipv4, *peer.given_ipv6)], owner, problem)
     elif port.is_vif and is_bound(db, port.name):
-        problem = Problem(PORT, port.name, "", nbctl("lsp-set-addresses", port.name, "MAC IP"), ref)
+        problem = Problem(PORT, port.name, "", nbctl("lsp-set-addresses", port.name, Blank("MAC IP")), ref)
         for entry in port.addresses:
             addresses = [entry.mac, *(network.address for network in (*entry.ipv4, *entry.ipv6))]
             yield from _claims(db, port.switch, addresses, Owner(port.name, port.parent or port.name, port.switch), problem)
@@ -64,11 +65,15 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
     if rule is None or rule.port is None or side is None or not rule.port.enabled:
         return
     address, owner = rule.external.address, _router(db, rule.port)
-    problem = Problem("NAT", f"{rule.kind} {address} {rule.internal.address}", "", nbctl("set", "NAT", ref, "external_ip=IP"), ref)
+    problem = Problem(
+        "NAT", f"{rule.kind} {address} {rule.internal.address}", "", nbctl("set", "NAT", ref, "external_ip=" + Blank("IP")), ref
+    )
     if rule.mac and rule.logical_port:
         vm = db.get(LogicalSwitchPort, topology.switch_port_named(db, rule.logical_port) or "")
         owner = Owner(f"the floating IP {address} of {rule.logical_port}", vm.parent_name if vm and vm.parent_name else rule.logical_port)
-        yield from _claims(db, side.switch, [rule.mac], owner, problem._replace(remedy=nbctl("set", "NAT", ref, "external_mac=MAC")))
+        yield from _claims(
+            db, side.switch, [rule.mac], owner, problem._replace(remedy=nbctl("set", "NAT", ref, "external_mac=" + Blank("MAC")))
+        )
     yield from _claims(db, side.switch, [address], owner, problem)
 
 

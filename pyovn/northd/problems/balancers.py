@@ -10,12 +10,12 @@ from ipaddress import ip_interface
 from typing import Any
 
 from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fault import atom
+from pyovn.catalogue.fix import Blank, atom, nbctl
 from pyovn.catalogue.health_checks import Backend, unmapped_backend, unusable_source
 from pyovn.core.listing import some_of
 from pyovn.northd import load_balancers, topology
 from pyovn.northd.backend_health import Probe, check_of, port_of, probed, prober
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.load_balancers import Balancer, balancer, groups_of, holders, is_on, is_template, switches_by
 from pyovn.northd.problems.hosts import problem_of
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
@@ -37,7 +37,9 @@ def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
             named = parse_endpoint(check.vip)
             meant = [vip.key for vip in found.vips if named and vip.seen.address == named.address and not check_of(db, found, vip)]
             fact = f'the vip "{check.vip}" of a health check is none of its vips ({some_of(list(row.vips))}), so nothing is checked'
-            remedy = nbctl("set", "Load_Balancer_Health_Check", check.uuid, f"vip={atom(meant[0] if len(meant) == 1 else 'IP:PORT')}")
+            remedy = nbctl(
+                "set", "Load_Balancer_Health_Check", check.uuid, "vip=" + atom(meant[0] if len(meant) == 1 else Blank("IP:PORT"))
+            )
             yield Problem(TABLE, row.name, fact, remedy, is_idle=not meant)
 
 

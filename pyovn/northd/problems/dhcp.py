@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterator
 from difflib import get_close_matches
 from typing import Any
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS
 from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.lexer import LogicalError
 from pyovn.northd import topology
 from pyovn.northd.addresses import parse_network
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.registers import DHCP_RESULT
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
@@ -59,7 +60,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("DHCP_Options", row.cidr, fact, nbctl("remove", "DHCP_Options", ref, "options", name), unknown=f"options:{name}")
         elif wrong:
             fact = f'options:{name} "{value}" cannot be sent: {wrong}; no option is sent'
-            yield Problem("DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=VALUE"))
+            yield Problem("DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=" + Blank("VALUE")))
 
 
 def client(db: Engine, ref: str) -> Iterator[Problem]:
@@ -74,14 +75,14 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
             continue
         missing = [name for name in NEEDED[column == "dhcpv6_options"] if name not in options_row.options]
         if missing:
-            remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}={name.upper()}" for name in missing))
+            remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}=" + Blank(name.upper()) for name in missing))
             yield Problem("DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
         own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
         # Skip a port with no addresses or dynamic ones, because an operator or ovn-northd may still assign a matching address.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"
-            yield Problem("Logical_Switch_Port", row.name, fact, nbctl("lsp-set-addresses", row.name, "MAC IP"))
+            yield Problem("Logical_Switch_Port", row.name, fact, nbctl("lsp-set-addresses", row.name, Blank("MAC IP")))
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

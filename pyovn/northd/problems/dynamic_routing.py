@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.router.dynamic_routing import KINDS, REDISTRIBUTE
 from pyovn.northd.settings import number64
 from pyovn.northd.switch.evpn import INTERFACES, MAX_VNI, SWITCHES, VNI, fits
@@ -18,7 +19,11 @@ def _kinds(table: str, name: str, options: dict[str, str]) -> Iterator[Problem]:
         if word and word not in KINDS:
             fact = f"unknown {REDISTRIBUTE} option '{word}'; there are {', '.join(KINDS)}"
             yield Problem(
-                table, name, fact, nbctl("set", table, name, f"options:{REDISTRIBUTE}=KIND"), unknown=f"options:{REDISTRIBUTE}={word}"
+                table,
+                name,
+                fact,
+                nbctl("set", table, name, f"options:{REDISTRIBUTE}=" + Blank("KIND")),
+                unknown=f"options:{REDISTRIBUTE}={word}",
             )
 
 
@@ -41,10 +46,10 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     name = row.name if row else ""
     if not 0 <= number64(config, VNI, -1) <= MAX_VNI:
         fact = f'{VNI} "{config.get(VNI)}" is not a VNI; it must be from 0 to {MAX_VNI}'
-        yield Problem("Logical_Switch", name, fact, nbctl("set", "Logical_Switch", ref, f"other_config:{VNI}=VNI"))
+        yield Problem("Logical_Switch", name, fact, nbctl("set", "Logical_Switch", ref, f"other_config:{VNI}=" + Blank("VNI")))
         return
     for option in INTERFACES:
-        remedy = nbctl("set", "Logical_Switch", ref, f"other_config:{option}=DEVICE")
+        remedy = nbctl("set", "Logical_Switch", ref, f"other_config:{option}=" + Blank("DEVICE"))
         if option not in config:
             yield Problem("Logical_Switch", name, f"Missing {option}; without it, chassis exchange no MAC addresses", remedy)
         elif not fits(option, config[option]):

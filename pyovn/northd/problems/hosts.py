@@ -10,12 +10,11 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
 from itertools import combinations
-from shlex import quote
 from typing import Any
 
 from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fault import as_seen_on
-from pyovn.catalogue.hosts import Host, hosts_of, runs_controller, similar_network, unmapped
+from pyovn.catalogue.fix import Blank, as_seen_on, nbctl, northbound_changes, setting_fix
+from pyovn.catalogue.hosts import Host, as_similar_name, hosts_of, mapping_fix, network_fix, runs_controller, similar_network, unmapped
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere, without_remote_host
 from pyovn.catalogue.reports import Report, decode
@@ -24,7 +23,7 @@ from pyovn.core.listing import some_of
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
@@ -94,7 +93,9 @@ def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str]
     if found:
         return f'"{name}" is a hostname; the name of its chassis is {found[0]}', found[0]
     meant = _near(name, known)
-    return f'chassis "{name}" does not exist{f"; did you mean {meant}?" if meant else ""}', meant or "CHASSIS"
+    return f'chassis "{name}" does not exist{f"; did you mean {meant}?" if meant else ""}', as_similar_name(
+        meant, "CHASSIS"
+    ) if meant else Blank("CHASSIS")
 
 
 def gateway(db: Engine, ref: str) -> Iterator[Problem]:
@@ -115,7 +116,7 @@ def gateway_router(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalRouter, ref)
     wrong = _chassis(db, RouterOptions.chassis(row.options)) if row else None
     if row and wrong:
-        remedy = nbctl("set", "Logical_Router", ref, f"options:chassis={wrong[1]}")
+        remedy = nbctl("set", "Logical_Router", ref, "options:chassis=" + wrong[1])
         yield Problem("Logical_Router", row.name, f"options:chassis: {wrong[0]}", remedy)
 
 
@@ -128,7 +129,7 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
         member = db.get(HAChassis, each)
         wrong = _chassis(db, member.chassis_name) if member else None
         if row and member and wrong:
-            remedy = nbctl("set", "HA_Chassis", each, f"chassis_name={wrong[1]}")
+            remedy = nbctl("set", "HA_Chassis", each, "chassis_name=" + wrong[1])
             yield Problem("HA_Chassis_Group", row.name, f"ha_chassis: {wrong[0]}", remedy)
 
 
@@ -176,7 +177,7 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
             # A chassis with a similar name is another node.
             yield problem_of(db, without_remote_host(Port(row.name, {SwitchPortOptions.requested_chassis: name}, title="the port")))
         elif wrong:
-            yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]).line())
+            yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]))
 
 
 def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Evidence | None:
@@ -198,12 +199,12 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
     if row and network and _CHASSIS(db, "") and not _NETWORKS(db, network):
         meant, unused = similar_network(network, _NETWORKS(db, "")), _unused(db, _NETWORKS(db, ""))
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
-        remedy = f"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings={quote(network)}:BRIDGE"
+        remedy = mapping_fix("", {network: Blank("BRIDGE")})
         switch = topology.switch_of(db, ref)
         segments = (db.get(LogicalSwitchPort, each) for each in topology.wires(db, switch)) if switch else ()
         mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
         if meant and meant not in mapped:
-            fact, remedy = f"{fact}; did you mean {meant}?", nbctl("set", PORT, row.name, f"options:network_name={meant}")
+            fact, remedy = f"{fact}; did you mean {meant}?", network_fix(row.name, as_similar_name(meant, "NETWORK"))
         elif unused:
             fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port names"
         # A switch with several segments may have one without hosts.
@@ -239,7 +240,7 @@ def _mapping_remedy(db: Engine, report: Report, chassis: str | None) -> str:
         fault = _unmapped(db, host, {network: port})
         return as_seen_on(host.title, fault.remedy[0]) if fault else ""
     problems = (problem for ref in db.find(LogicalSwitchPort, "name", port) for problem in physical(db, ref))
-    return next((problem.remedy for problem in problems if problem.remedy.startswith("ovn-nbctl")), "")
+    return next((problem.remedy for problem in problems if northbound_changes([problem.remedy])), "")
 
 
 def has_hosts(db: Engine) -> bool:
@@ -259,7 +260,7 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
         for report in decode(row.external_ids):
             kind, _, name = report.subject.partition(":")
             # The catalogue's fix is the same command, with its purpose for the clouds.
-            fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name).line() else None
+            fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name) else None
             remedy = fault.remedy[0] if fault else _mapping_remedy(db, report, row.chassis) or report.remedy
             if kind != "port" or not awaits_renamed_host(db, name):
                 yield Problem("Chassis", row.name, report.text, remedy, row.chassis or "")
@@ -352,7 +353,7 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
     row = all_hosts(db).get(ref)
     if row is None:
         return
-    remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
+    remedy = setting_fix("", "ovn-encap-ip", Blank("ADDRESS"))
     for ip in sorted(row.ips):
         sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.placement import lacks_host
 from pyovn.catalogue.ports import Port, stranded, unplugged
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import all_hosts, awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
@@ -61,7 +62,7 @@ def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
     row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
         fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
-        yield Problem(PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=SUBNET"))
+        yield Problem(PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=" + Blank("SUBNET")))
 
 
 def outlet(db: Engine, ref: str) -> Iterator[Problem]:
@@ -77,14 +78,14 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(DHCPOptions, ref)
     if row and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref) and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
-        yield Problem("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, "PORT", ref))
+        yield Problem("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, Blank("PORT"), ref))
 
 
 def balancer(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a load balancer that is not attached to any switch or router."""
     row = db.get(LoadBalancer, ref)
     if row and not any(db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)):
-        yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", "SWITCH", ref))
+        yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", Blank("SWITCH"), ref))
 
 
 def members(db: Engine, ref: str) -> Iterator[Problem]:
@@ -92,7 +93,9 @@ def members(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(PortGroup, ref)
     # Skip Neutron's default drop group, which is empty at startup. It has no `external_ids`, so the filter for CMS rows misses it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
-        yield Problem("Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, "PORT"))
+        yield Problem(
+            "Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, Blank("PORT"))
+        )
 
 
 def attached(db: Engine, ref: str) -> Iterator[Problem]:
@@ -101,7 +104,9 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
     """
     row = db.get(LogicalRouterPort, ref)
     if row and not row.peer and not RouterPortOptions.requested_chassis(row.options) and not topology.PORTS_TOWARDS(db, row.name):
-        yield Problem(ROUTER_PORT, row.name, "nothing is connected to it", nbctl("lsp-add-router-port", "SWITCH", "PORT", row.name))
+        yield Problem(
+            ROUTER_PORT, row.name, "nothing is connected to it", nbctl("lsp-add-router-port", Blank("SWITCH"), Blank("PORT"), row.name)
+        )
 
 
 def routed(db: Engine, ref: str) -> Iterator[Problem]:
@@ -123,7 +128,7 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
                 f"addresses: {address.address} is outside the networks of the switch's routers ({there}); "
                 "only ports on the same switch reach it"
             )
-            yield Problem(PORT, port.name, fact, nbctl("lsp-set-addresses", port.name, "MAC IP"))
+            yield Problem(PORT, port.name, fact, nbctl("lsp-set-addresses", port.name, Blank("MAC IP")))
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

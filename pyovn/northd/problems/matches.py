@@ -6,12 +6,13 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.upstream import NAMED, optional_groups
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, Compare
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine
 from pyovn.schemas.nb import (
@@ -86,7 +87,7 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
     found, kind = read(match), table.__table__
     if found.fault:
         fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
-        yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=MATCH"), unknown=f'the match "{match}"')
+        yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=" + Blank("MATCH")), unknown=f'the match "{match}"')
         return
     for found_name in NAMED.finditer(match) if "$" in match or "@" in match else ():
         sign, group = found_name.groups()
@@ -103,7 +104,7 @@ def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: s
     for _, port in read(match).ports:
         if port and not _is_port(db, port):
             fact = f'match "{match}" names the port "{port}", which does not exist'
-            yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=MATCH"))
+            yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=" + Blank("MATCH")))
 
 
 def _exists(db: Engine, kind: str, name: str) -> bool:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.northd import topology
 from pyovn.northd.addresses import parse_addresses, parse_network
 from pyovn.northd.ageing import NEVER, parse_thresholds
 from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.dhcp_relay import agent_network
-from pyovn.northd.flow import Problem, nbctl, quoted
+from pyovn.northd.flow import Problem, quoted
 from pyovn.northd.router.advertisements import MODES
 from pyovn.northd.router.connected import MAX_NETWORK_ID
 from pyovn.northd.router.force_snat import uses_port_addresses
@@ -64,16 +65,18 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f"{whose}: output_port only supported on non-ECMP reroute policies; clear it or name one next hop"
         yield Problem(POLICY, name, fact, nbctl("clear", POLICY, ref, "output_port"))
     elif row.action == "reroute" and not hops(db, row, router) and not _is_disabled(db, router):
-        yield Problem(POLICY, name, "no port of the router leads to a next hop", nbctl("set", POLICY, ref, "output_port=PORT"))
+        yield Problem(POLICY, name, "no port of the router leads to a next hop", nbctl("set", POLICY, ref, "output_port=" + Blank("PORT")))
     elif row.action == "reroute" and not row.output_port:
         for hop in hops(db, row, router):
             if fact := _ambiguity(db, router, hop.address, hop.port):
-                yield Problem(POLICY, name, fact, nbctl("set", POLICY, ref, "output_port=PORT"))
+                yield Problem(POLICY, name, fact, nbctl("set", POLICY, ref, "output_port=" + Blank("PORT")))
     if row.action == "jump" and not row.jump_chain:
-        yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=CHAIN"))
+        yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=" + Blank("CHAIN")))
     elif row.action == "jump" and chain_number(db, router, row.jump_chain) is None:
         fact = f"{whose} action 'jump' follows to non-existent chain {row.jump_chain}; add a policy to that chain"
-        yield Problem(POLICY, name, fact, nbctl(f"--chain={row.jump_chain}", "lr-policy-add", router, "PRIORITY", "MATCH", "allow"))
+        yield Problem(
+            POLICY, name, fact, nbctl(f"--chain={row.jump_chain}", "lr-policy-add", router, Blank("PRIORITY"), Blank("MATCH"), "allow")
+        )
 
 
 def route(db: Engine, ref: str) -> Iterator[Problem]:
@@ -84,21 +87,24 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
     next_hop, found = parse_network(row.nexthop), configured_route(db, ref)
     if parse_network(row.ip_prefix) is None:
         fact = f"bad 'ip_prefix' {row.ip_prefix} in static route; it must be IP or IP/LENGTH"
-        yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "ip_prefix=IP/LENGTH"))
+        yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "ip_prefix=" + Blank("IP/LENGTH")))
     elif row.nexthop not in ("", "discard") and (next_hop is None or not next_hop.is_host):
         fact = f"bad 'nexthop' {row.nexthop} in static route; it must be an address, discard, or empty"
-        yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=IP"))
+        yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=" + Blank("IP")))
     elif found is None and not _is_disabled(db, holders[0]):
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
         yield Problem(
-            ROUTE, row.ip_prefix, f"{where} is not on the network of any router port", nbctl("set", ROUTE, ref, "output_port=PORT")
+            ROUTE,
+            row.ip_prefix,
+            f"{where} is not on the network of any router port",
+            nbctl("set", ROUTE, ref, "output_port=" + Blank("PORT")),
         )
     elif found and found.port and found.next_hop and not row.output_port:
         if fact := _ambiguity(db, holders[0], found.next_hop, found.port):
             is_evident = uplinks(db, ports_towards(db, holders[0], found.next_hop)) == [found.port]
-            output_port = quoted(found.port.name) if is_evident else "PORT"
-            yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, f"output_port={output_port}"))
+            output_port = quoted(found.port.name) if is_evident else Blank("PORT")
+            yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "output_port=" + output_port))
 
 
 def _ambiguity(db: Engine, router: str, next_hop: str, chosen: topology.RouterPort) -> str:
@@ -124,7 +130,7 @@ def session(db: Engine, ref: str) -> Iterator[Problem]:
     named = topology.router_port_named(db, row.logical_port) if row else None
     if row is not None and (named is None or not (topology.router_port(db, named) or _is_disabled(db, topology.router_of(db, named)))):
         fact = f'no router port is called "{row.logical_port}"; the BFD session does not run'
-        yield Problem("BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=PORT"))
+        yield Problem("BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=" + Blank("PORT")))
 
 
 def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
@@ -132,7 +138,7 @@ def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(StaticMACBinding, ref)
     if row is not None and topology.router_port_named(db, row.logical_port) is None:
         fact = f'no router port is called "{row.logical_port}"; the entry has no effect'
-        remedy = nbctl("set", "Static_MAC_Binding", ref, "logical_port=PORT")
+        remedy = nbctl("set", "Static_MAC_Binding", ref, "logical_port=" + Blank("PORT"))
         yield Problem("Static_MAC_Binding", f"{row.logical_port} {row.ip}", fact, remedy)
 
 
@@ -141,7 +147,7 @@ def relay(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(DHCPRelay, ref)
     if row is not None and (not row.servers or parse_endpoint(row.servers) is None):
         fact = f'servers "{row.servers or ""}" is not an address; nothing is relayed'
-        yield Problem("DHCP_Relay", row.name, fact, nbctl("set", "DHCP_Relay", ref, "servers=IP"))
+        yield Problem("DHCP_Relay", row.name, fact, nbctl("set", "DHCP_Relay", ref, "servers=" + Blank("IP")))
 
 
 def relaying_port(db: Engine, ref: str) -> Iterator[Problem]:
@@ -150,7 +156,7 @@ def relaying_port(db: Engine, ref: str) -> Iterator[Problem]:
     primary = RouterPortOptions.dhcpv4_primary_ip(facts.options) if facts else ""
     if facts is not None and primary and agent_network(facts) is None:
         fact = f'options:dhcpv4_primary_ip "{primary}" is not an IPv4 address of the port; nothing is relayed'
-        yield Problem(PORT, facts.name, fact, nbctl("set", PORT, facts.name, "options:dhcpv4_primary_ip=IP"))
+        yield Problem(PORT, facts.name, fact, nbctl("set", PORT, facts.name, "options:dhcpv4_primary_ip=" + Blank("IP")))
 
 
 def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
@@ -159,7 +165,9 @@ def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
     name = facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
     if facts is not None and name is not None and not db.find(LogicalSwitchPort, "name", name):
         fact = f'other_config:dhcp_relay_port "{name}" is not a port; its clients get no DHCP reply'
-        yield Problem("Logical_Switch", facts.name, fact, nbctl("set", "Logical_Switch", ref, "other_config:dhcp_relay_port=PORT"))
+        yield Problem(
+            "Logical_Switch", facts.name, fact, nbctl("set", "Logical_Switch", ref, "other_config:dhcp_relay_port=" + Blank("PORT"))
+        )
 
 
 def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
@@ -172,7 +180,7 @@ def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("Copp", name, fact, nbctl("remove", "Copp", ref, "meters", quoted(protocol)), unknown=f"meters:{protocol}")
         elif not db.find(Meter, "name", meter):
             fact = f'meter "{meter}" of {protocol} does not exist; no limit applies until you create it with meter-add'
-            yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", "RATE", "pktps"))
+            yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", Blank("RATE"), "pktps"))
 
 
 def router(db: Engine, ref: str) -> Iterator[Problem]:
@@ -181,7 +189,7 @@ def router(db: Engine, ref: str) -> Iterator[Problem]:
     text = RouterOptions.mac_binding_age_threshold(facts.options) if facts else ""
     if facts is not None and text and parse_thresholds(text) == NEVER and text.strip("0;"):
         fact = f'options:mac_binding_age_threshold "{text}" is not SECONDS or CIDR:SECONDS, separated by ";"; MAC bindings do not expire'
-        yield Problem(ROUTER, facts.name, fact, nbctl("set", ROUTER, ref, "options:mac_binding_age_threshold=SECONDS"))
+        yield Problem(ROUTER, facts.name, fact, nbctl("set", ROUTER, ref, "options:mac_binding_age_threshold=" + Blank("SECONDS")))
 
 
 def port(db: Engine, ref: str) -> Iterator[Problem]:
@@ -193,7 +201,7 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
     mode = row.ipv6_ra_configs.get(RouterAdvertisements.address_mode)
     if mode is not None and mode not in MODES:
         fact = f"Invalid address mode [{mode}] defined; it must be one of {', '.join(MODES)}"
-        remedy = nbctl("set", PORT, row.name, "ipv6_ra_configs:address_mode=MODE")
+        remedy = nbctl("set", PORT, row.name, "ipv6_ra_configs:address_mode=" + Blank("MODE"))
         yield Problem(PORT, row.name, fact, remedy, unknown=f"ipv6_ra_configs:address_mode={mode}")
     if RouterPortOptions.routing_protocol_redirect in row.options:
         yield from _daemon(db, row.name, facts)
@@ -211,7 +219,9 @@ def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Proble
     if daemon(db, port) is None:
         who = port.options[RouterPortOptions.routing_protocol_redirect]
         fact = f"Option 'routing-protocol-redirect' \"{who}\" is not a port of the same switch"
-        yield Problem(PORT, name, f"{fact}; nothing is redirected", nbctl("set", PORT, name, "options:routing-protocol-redirect=PORT"))
+        yield Problem(
+            PORT, name, f"{fact}; nothing is redirected", nbctl("set", PORT, name, "options:routing-protocol-redirect=" + Blank("PORT"))
+        )
     elif not protocols(port):
         fact = "Option 'routing-protocol-redirect' is set but no known protocols were set via 'routing-protocols'"
         yield Problem(PORT, name, f"{fact}; set BGP, BFD or both", nbctl("set", PORT, name, "options:routing-protocols=BGP"))
@@ -223,18 +233,23 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None:
         return
     if parse_addresses(row.mac) is None:
-        yield Problem(PORT, row.name, f'mac "{row.mac}" is not a MAC address; the port is ignored', nbctl("set", PORT, row.name, "mac=MAC"))
+        yield Problem(
+            PORT,
+            row.name,
+            f'mac "{row.mac}" is not a MAC address; the port is ignored',
+            nbctl("set", PORT, row.name, "mac=" + Blank("MAC")),
+        )
     for text in row.networks:
         if parse_network(text) is None:
             fact = f'networks "{text}" is not IP/LENGTH; it is ignored'
-            yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "networks=IP/LENGTH"))
+            yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "networks=" + Blank("IP/LENGTH")))
     holders = db.referrers(LogicalRouter, "ports", ref)
     if len(holders) > 1:
         fact = f"duplicate logical router port {row.name}: is in {len(holders)} routers; all but the first ignore it"
         yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, holders[-1], "ports", ref))
     if any(topology.switch_of(db, other) for other in db.find(LogicalSwitchPort, "name", row.name)):
         fact = f"duplicate logical router port {row.name}: a switch's port has this name too, and is ignored; rename one"
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "name=NAME"))
+        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "name=" + Blank("NAME")))
     attached = topology.PORTS_TOWARDS(db, row.name)
     if len(attached) > 1:
         yield Problem(PORT, row.name, f"{len(attached)} switch ports lead to it; all but one are ignored", nbctl("lsp-del", attached[-1]))
@@ -256,7 +271,7 @@ def too_many_networks(db: Engine, ref: str) -> Iterator[Problem]:
                 f"lb_force_snat_ip=router_ip distinguishes only {MAX_NETWORK_ID + 1} networks of a port, "
                 f"so backends in {', '.join(network.cidr for network in surplus)} see the source {networks[0].address}"
             )
-            yield Problem(PORT, facts.name, fact, nbctl("remove", PORT, facts.name, "networks", "IP/LENGTH"))
+            yield Problem(PORT, facts.name, fact, nbctl("remove", PORT, facts.name, "networks", Blank("IP/LENGTH")))
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
@@ -269,14 +284,16 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
     if facts is None:
         if holders:
             fact = contradiction(db, ref) or "external_ip and logical_ip are not two addresses of one family"
-            yield Problem("NAT", name, f"{fact}; it is ignored", nbctl("set", "NAT", ref, "external_ip=IP", "logical_ip=IP"))
+            yield Problem(
+                "NAT", name, f"{fact}; it is ignored", nbctl("set", "NAT", ref, "external_ip=" + Blank("IP"), "logical_ip=" + Blank("IP"))
+            )
         return
     if not facts.is_placed and not _is_disabled(db, holders[0]):
         fact = "no chassis applies it: no port of the router has a gateway chassis"
-        yield Problem("NAT", name, fact, nbctl("lrp-set-gateway-chassis", "PORT", "CHASSIS"))
+        yield Problem("NAT", name, fact, nbctl("lrp-set-gateway-chassis", Blank("PORT"), Blank("CHASSIS")))
     if facts.port and facts.external_mac and not row.logical_port:
         fact = "external_mac makes it distributed only together with logical_port; the gateway chassis applies it instead"
-        yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=PORT"))
+        yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=" + Blank("PORT")))
 
 
 def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.core.caches import clearable_cache
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, some
 from pyovn.query.declared import Some
@@ -37,8 +38,8 @@ def _remedy(table: str, ref: str, column: str, key: str) -> str:
     """The command that corrects a misspelled key or an invalid value."""
     meant = nearest(_DECLARED[f"{table}.{column}"], key)
     if key in _DECLARED[f"{table}.{column}"].every or meant is None:
-        return nbctl("set", table, ref, f"{column}:{key}=VALUE")
-    return nbctl("set", table, ref, f"{column}:{meant}=VALUE", "--", "remove", table, ref, column, key)
+        return nbctl("set", table, ref, f"{column}:{key}=" + Blank("VALUE"))
+    return nbctl("set", table, ref, f"{column}:{meant}=" + Blank("VALUE"), "--", "remove", table, ref, column, key)
 
 
 def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine, str], Iterator[Problem]]:

@@ -13,12 +13,13 @@ from itertools import product
 from typing import Any
 
 from pyovn.catalogue.acls import only_local_senders, paired_groups, sender_groups
+from pyovn.catalogue.fix import nbctl
 from pyovn.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.problems.hosts import all_hosts, bindings_with, problem_of
 from pyovn.northd.problems.matches import FAMILY

@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import problem_of
 from pyovn.northd.southbound.ports import TYPES
 from pyovn.northd.switch.arp_proxy import parse_proxy
@@ -39,19 +40,19 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
     for text in row.addresses:
         if text not in WORDS and "dynamic" not in text.split() and not _is_whole(text):
             yield Problem(PORT, row.name, f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
-                          nbctl("lsp-set-addresses", row.name, "MAC IP"))  # fmt: skip
+                          nbctl("lsp-set-addresses", row.name, Blank("MAC IP")))  # fmt: skip
     for text in row.port_security:
         if parse_entry(text) is None:
             effect = "the entry is ignored" + ("" if entries_in_effect(row.port_security) else ", so port security is off")
             yield Problem(PORT, row.name, f'port_security "{text}" is not "MAC [IP...]"; {effect}',
-                          nbctl("lsp-set-port-security", row.name, "MAC IP"))  # fmt: skip
+                          nbctl("lsp-set-port-security", row.name, Blank("MAC IP")))  # fmt: skip
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
         fact = f"duplicate logical port {row.name}: is in {len(holders)} switches; all but the first ignore it"
         yield Problem(PORT, row.name, fact, nbctl("remove", "Logical_Switch", holders[-1], "ports", ref))
     if row.parent_name and not db.find(LogicalSwitchPort, "name", row.parent_name):
         fact = f'parent_name "{row.parent_name}" names no port; no host can bind it'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=PORT"))
+        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=" + Blank("PORT")))
     if row.type or row.options:
         yield from _ends(db, row)
     yield from _forbidden_address(db, row)
@@ -68,10 +69,10 @@ def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     if row.type == "router" and name:
         if topology.router_port_named(db, name) is None:
             fact = f'options:router-port "{name}" names no router port; it is connected to nothing'
-            yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:router-port=PORT"))
+            yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:router-port=" + Blank("PORT")))
     yield from _kind(db, row)
     if row.type == "localnet" and SwitchPortOptions.network_name not in row.options:
-        remedy = nbctl("set", PORT, row.name, "options:network_name=NETWORK")
+        remedy = nbctl("set", PORT, row.name, "options:network_name=" + Blank("NETWORK"))
         yield Problem(PORT, row.name, "a localnet port needs options:network_name", remedy)
 
 
@@ -83,14 +84,24 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     port = topology.switch_port(db, row.uuid)
     if port is not None and port.type == "virtual" and (virtual_ip(port) is None or not any(parents(db, port))):
         fact = "a virtual port needs options:virtual-ip, and virtual-parents that are ports of its switch"
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:virtual-ip=IP", "options:virtual-parents=PORT"))
+        yield Problem(
+            PORT,
+            row.name,
+            fact,
+            nbctl("set", PORT, row.name, "options:virtual-ip=" + Blank("IP"), "options:virtual-parents=" + Blank("PORT")),
+        )
     if port is not None and port.type == "switch" and topology.joined(db, row.uuid) is None:
         fact = f'peer "{row.peer or ""}" is not a port of type switch that names this port as its peer; set the peer on both'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=PORT", "--", "set", PORT, "PORT", f"peer={row.name}"))
+        yield Problem(
+            PORT,
+            row.name,
+            fact,
+            nbctl("set", PORT, row.name, "peer=" + Blank("PORT"), "--", "set", PORT, Blank("PORT"), f"peer={row.name}"),
+        )
     proxied = SwitchPortOptions.arp_proxy(row.options)
     if SwitchPortOptions.arp_proxy in row.options and parse_proxy(proxied) is None:
         fact = f'options:arp_proxy "{proxied}" is not "[MAC] IP[/LEN]..."; it is ignored'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=IP"))
+        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:arp_proxy=" + Blank("IP")))
 
 
 def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
@@ -123,7 +134,7 @@ def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
     for name in row.child_port if row else ():
         if row is not None and not db.find(LogicalSwitchPort, "name", name):
             fact = f'child_port "{name}" does not exist; packets that are sent to it are lost'
-            yield Problem("Forwarding_Group", row.name, fact, nbctl("lsp-add", "SWITCH", name))
+            yield Problem("Forwarding_Group", row.name, fact, nbctl("lsp-add", Blank("SWITCH"), name))
 
 
 def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
@@ -165,7 +176,7 @@ def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> I
             continue
         if kept.kind == "router" and address in own.ips:
             # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses this one.
-            own = own._replace(ips=(*own.ips, "IP"))
+            own = own._replace(ips=(*own.ips, Blank("IP")))
         if fault := duplicate_fault(address, kept, own):
             problem = problem_of(db, fault)
             yield problem._replace(remedy="") if own.kind == "router" else problem

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.northd import topology
 from pyovn.northd.backend_health import mapping_of
-from pyovn.northd.flow import Problem, nbctl, quoted
+from pyovn.northd.flow import Problem, quoted
 from pyovn.northd.function_health import active, fallback, port_name, probe_addresses
 from pyovn.northd.global_options import is_on
 from pyovn.northd.ipam import good_prefix, good_subnet
@@ -42,7 +43,7 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
         text = facts.other_config.get(key, "") if facts else ""
         if text and not understood(text):
             fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
-            yield Problem(SWITCH, facts.name if facts else "", fact, nbctl("set", SWITCH, ref, f"other_config:{key}=NETWORK"))
+            yield Problem(SWITCH, facts.name if facts else "", fact, nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK")))
 
 
 def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
@@ -64,7 +65,7 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
         f"switch {facts.name} drops routed TCP replies from other hosts as invalid, because it has a localnet port, a load balancer "
         "and ACLs; attach the load balancer only to the router"
     )
-    yield Problem("Logical_Switch_Port", side.name, fact, nbctl("ls-lb-del", side.switch, "LOAD_BALANCER"))
+    yield Problem("Logical_Switch_Port", side.name, fact, nbctl("ls-lb-del", side.switch, Blank("LOAD_BALANCER")))
 
 
 def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:
@@ -87,7 +88,7 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
                 f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family; '
                 "a VIP with a port needs backends with ports"
             )
-            remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name if row else "", "IP:PORT", "IP:PORT,IP:PORT")
+            remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name if row else "", Blank("IP:PORT"), Blank("IP:PORT,IP:PORT"))
             yield Problem("Load_Balancer", row.name if row else "", f"{fact}; it is ignored", remedy)
 
 
@@ -107,7 +108,7 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
             fact = f'ip_port_mappings: there is no port "{mapping.logical_port}" for the backend {backend.address}'
         except ValueError as error:
             fact = f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}"
-        remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
+        remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=" + Blank("PORT:IP"))
         yield Problem("Load_Balancer", row.name, fact, remedy)
 
 
@@ -124,7 +125,7 @@ def qos(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(QoS, ref)
     if row is not None and row.action.get("dscp", 0) > MAX_DSCP:
         fact = f"Bad 'dscp' value {row.action['dscp']} in action: it is more than {MAX_DSCP}, and ignored"
-        yield Problem("QoS", ref, fact, nbctl("set", "QoS", ref, "action:dscp=DSCP"))
+        yield Problem("QoS", ref, fact, nbctl("set", "QoS", ref, "action:dscp=" + Blank("DSCP")))
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
@@ -132,7 +133,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(ACL, ref)
     if row is not None and row.log and row.meter and not db.find(Meter, "name", row.meter):
         fact = f'meter "{row.meter}" does not exist; the log rate is not limited until you create it with meter-add'
-        yield Problem("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", "RATE", "pktps"))
+        yield Problem("ACL", row.name or ref, fact, nbctl("meter-add", row.meter, "drop", Blank("RATE"), "pktps"))
     if row is not None and row.network_function_group is not None and row.action not in REDIRECTING:
         ignored = "group" if row.action in REFUSING else "ACL"
         fact = f"ACL action {row.action} does not support network-function-group; the {ignored} is ignored"
@@ -143,10 +144,10 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a network function group without a healthy member."""
     row = db.get(NetworkFunctionGroup, ref)
     if row is not None and not row.network_function:
-        yield Problem("Network_Function_Group", row.name, "has no network_function", nbctl("nfg-add-nf", row.name, "FUNCTION"))
+        yield Problem("Network_Function_Group", row.name, "has no network_function", nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
     elif row is not None and active(db, ref) is None:
         fact = f"no healthy network_function is in it; fallback to {fallback(row)}"
-        yield Problem("Network_Function_Group", row.name, fact, nbctl("nfg-add-nf", row.name, "FUNCTION"))
+        yield Problem("Network_Function_Group", row.name, fact, nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
 
 
 def function(db: Engine, ref: str) -> Iterator[Problem]:
@@ -156,12 +157,12 @@ def function(db: Engine, ref: str) -> Iterator[Problem]:
         return
     if probe_addresses(db) is None:
         fact = "its health is not checked: NB_Global's options svc_monitor_ip and svc_monitor_ip_dst are not two addresses"
-        remedy = nbctl("set", "NB_Global", ".", "options:svc_monitor_ip=IP", "options:svc_monitor_ip_dst=IP")
+        remedy = nbctl("set", "NB_Global", ".", "options:svc_monitor_ip=" + Blank("IP"), "options:svc_monitor_ip_dst=" + Blank("IP"))
         yield Problem("Network_Function", row.name, fact, remedy)
     for port in (row.outport, row.inport):
         if topology.switch_port(db, port) is None:
             name = port_name(db, port)
-            remedy = nbctl("add", SWITCH, "SWITCH", "ports", port)
+            remedy = nbctl("add", SWITCH, Blank("SWITCH"), "ports", port)
             yield Problem("Network_Function", row.name, f"its health is not checked: port {name} is on no switch", remedy)
 
 
@@ -175,7 +176,7 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
         name = switch.name if switch else ""
         if row is not None and pair_on(db, ref, row) is None:
             fact = f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and {port_name(db, row.outport)}"
-            remedy = nbctl("lsp-add", name, "PORT", port_name(db, row.inport), "TAG")
+            remedy = nbctl("lsp-add", name, Blank("PORT"), port_name(db, row.inport), Blank("TAG"))
             yield Problem("Network_Function", row.name, fact, remedy)
         if used_by is not None and not policy(db, ref).is_stateful:
             fact = f"switch {name} tracks no connections; ACLs with network functions are ignored there until one is allow-related"

@@ -9,10 +9,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import bfd_without_host, missing_localnet
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import ROUTER_PORT, all_hosts, problem_of
 from pyovn.northd.problems.switch_ports import BY_ADDRESS
 from pyovn.northd.router.route import is_link_local
@@ -35,7 +36,12 @@ def empty_group(db: Engine, ref: str) -> Iterator[Problem]:
     group = db.get(HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
     if row and group and not group.ha_chassis and topology.router_port(db, ref):
         hosts = [host.name for host in all_hosts(db).values() if runs_controller(host) and host.mappings]
-        remedy = nbctl("ha-chassis-group-add-chassis", group.name, hosts[0] if len(hosts) == 1 else "HOST", "1")
+        remedy = nbctl(
+            "ha-chassis-group-add-chassis",
+            group.name,
+            Guess(hosts[0], "HOST", "no other host has a bridge mapping") if len(hosts) == 1 else Blank("HOST"),
+            "1",
+        )
         yield Problem(ROUTER_PORT, row.name, f"no host is its gateway, because its HA chassis group {group.name} has no members", remedy)
 
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.catalogue.fix import nbctl
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.upstream import Difference, has_upstream_northd
 from pyovn.northd import topology
-from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import PORT, all_hosts
 from pyovn.northd.switch.arp_proxy import replies
 from pyovn.query import Engine, query, some

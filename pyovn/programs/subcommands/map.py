@@ -10,6 +10,7 @@ from contextlib import ExitStack, closing
 from functools import partial
 from types import ModuleType
 
+from pyovn.catalogue.fix import is_testable
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable, advice_for
 from pyovn.cli.copies import ReadOnlyClient, copy_of, rows_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
@@ -36,7 +37,6 @@ from pyovn.diagnostics.map.view import View, refusal
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.provenance import Copy, Provenance
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.diagnostics.zones.join import unmarked
 from pyovn.northd.problems.finder import SB_TABLES
@@ -136,7 +136,7 @@ class Questions:
                 fetches.append(fetch_through(client, module.SCHEMA, time_of_day) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts, provenance=self._provenance)
-            if not is_complete(result.remedy) or not tests_fix:
+            if not is_testable(result.remedy) or not tests_fix:
                 return readable_answer(ReadNetwork(northbound, southbound), result)
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []

@@ -59,7 +59,7 @@ def test_missing_device_of_an_instance_is_only_a_note(monkeypatch, ids, devices,
     assert text.getvalue().startswith("fault: " if status else "note: the device tap of vm is missing, which is normal if")
     (check,) = json.loads(data.getvalue())["checks"]
     assert (len(check["faults"]), len(check["notes"]), check["status"]) == (status, 1 - status, "failed" if status else "passed")
-    assert list([*check["faults"], *check["notes"]][0]) == ["problem", "evidence", "fix", "port", "peer"]
+    assert list([*check["faults"], *check["notes"]][0]) == ["problem", "evidence", "fix", "port", "peer", "guesses", "blanks"]
 
 
 @pytest.mark.parametrize(("ids", "holder", "is_fault"), [(NOVA, "h2", False), ({}, "h2", True), (NOVA, [], True)])

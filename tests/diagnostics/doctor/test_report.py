@@ -17,6 +17,7 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
 from pyovn.diagnostics.doctor.tunnels import blocked
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from pyovn.schemas import vswitch
+from tests.diagnostics.fixes import filled
 from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
@@ -205,7 +206,7 @@ FAULTS = {
     "bridge name": (
         f"{SETTING}ovn-bridge-mappings=physnet1:br-exx",
         "has no bridge br-exx",
-        f"{SETTING}ovn-bridge-mappings=physnet1:br-ex",
+        f"{SETTING}ovn-bridge-mappings=physnet1:BRIDGE  # BRIDGE may be br-ex: its name is similar",
     ),
     "paused": ("ovn-appctl -t ovn-controller debug/pause", "is paused", "ovn-appctl -t ovn-controller debug/resume"),
     "flow-restore-wait": (
@@ -234,7 +235,7 @@ def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(s
     lab.must("node2", cause)
     lab.wait(1)
     found = [fault for check in json.loads(run(system, "--json")[1])["checks"] for fault in check["faults"]]
-    lab.must("node2", fix.replace("DEVICE", "spare"))
+    lab.must("node2", filled(fix).replace("DEVICE", "spare"))
     lab.wait(10)
     status = run(system)[0]
     lab.must("node2", "ovs-vsctl clear Bridge br-int protocols")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
 from pyovn.core.value import replace
@@ -66,7 +67,7 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | No
         if other := question.northbound.named(nb.LogicalRouterPort, named):
             if disabled := disabled_router(question, other):
                 return disabled
-            remedy = nbctl("set", "Logical_Router_Port", named, f"peer={atom(port.name)}")
+            remedy = nbctl("set", "Logical_Router_Port", named, "peer=" + atom(port.name))
             return Evidence(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
         remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
         return Evidence(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
@@ -133,7 +134,7 @@ def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
     port = network.peer(side) if side and not network.datapath(remote.datapath).is_router else None
     if port and network.datapath(port.datapath).is_router and not has_gateway(port):
         gateways = [host.name for host in all_hosts(network) if runs_controller(host) and ChassisConfig.is_interconn(host.other_config)]
-        yield replace(without_transit_gateway(port.name, min(gateways, default="HOST")), fate=Fate.PERHAPS_LOST)
+        yield replace(without_transit_gateway(port.name, min(gateways, default=Blank("HOST"))), fate=Fate.PERHAPS_LOST)
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:

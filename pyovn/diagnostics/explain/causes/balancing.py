@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
 from pyovn.diagnostics.database.ports import Datapath
@@ -51,7 +52,7 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     if not backends:
-        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT", need=AddBackend())
+        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, Blank("IP:PORT"), need=AddBackend())
         is_literal = vip in row.vips and not row.vips[vip]
         return Evidence(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
     fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
@@ -83,7 +84,7 @@ def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str,
     values, own = network.template_variables(step.host, step.datapath.uuid)[0], vip.rpartition(":")[0].strip("[]").removeprefix("^")
     decided, value = Row("Chassis_Template_Var", chassis, "variables"), values.get(own, address)
     for name in sorted(set(names) - values.keys()):
-        remedy = _define(question, chassis, name, address if name == own else "IP")
+        remedy = _define(question, chassis, name, address if name == own else Blank("IP"))
         return Evidence(f"{chassis} has no template variable {name}", decided, (remedy,))
     is_own = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
     if step.datapath.is_router and not is_own and value != address and (":" in value) == question.ipv6:
@@ -93,10 +94,10 @@ def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str,
 
 def _define(question: Question, chassis: str, variable: str, value: str) -> str:
     """The command that gives a host a template variable."""
-    setting = f"variables:{variable}={atom(value)}"
+    setting = f"variables:{variable}=" + atom(value)
     if question.northbound.where(nb.ChassisTemplateVar, "chassis", chassis, columns=""):
         return nbctl("set", "Chassis_Template_Var", chassis, setting)
-    return nbctl("create", "Chassis_Template_Var", f"chassis={atom(chassis)}", setting)
+    return nbctl("create", "Chassis_Template_Var", "chassis=" + atom(chassis), setting)
 
 
 def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
@@ -108,7 +109,7 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | No
     if not fitting:
         return None
     vip, backends = fitting[0]
-    others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
+    others = ",".join(each for each in backends.split(",") if without_port(each) != address) or Blank("IP:PORT")
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
     return Evidence(f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,))
@@ -185,7 +186,7 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     alike = [
         backends for row in rows for key, backends in row.vips.items() if key.endswith(f":{traffic.port}") and without_port(key) in own
     ]
-    backends = alike[0] if address in own and len(alike) > 1 and len(set(alike)) == 1 else "IP:PORT"
+    backends = alike[0] if address in own and len(alike) > 1 and len(set(alike)) == 1 else Blank("IP:PORT")
     for row in empty:
         if any(row.uuid in balancers_of(network, each) for each in near):
             name = question.balancer_name(row)
@@ -271,7 +272,7 @@ def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
     name, home = question.balancer_name(row), _home(question, leg, row)
     fact, decided = f"{leg.destination} is {balancer_title(question, row)}", Row("Load_Balancer", name, "vips", row.uuid)
     if home is None:
-        return Evidence(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
+        return Evidence(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", Blank("ROUTER"), name),))
     unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
@@ -323,5 +324,5 @@ def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     if traffic.protocol == _protocol(row):
         return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)
     name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg, row)
-    attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else "ROUTER", name
+    attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else Blank("ROUTER"), name
     return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach, need=need)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank, Fix, joined
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.endpoints.translations import is_inside_address
@@ -16,7 +17,7 @@ from pyovn.diagnostics.explain.causes.router_ports import switches_for, unlinked
 from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, subnet_of
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import address_of, is_within, macs_in
-from pyovn.diagnostics.network.words import Command, atom, called, command, nbctl
+from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import nb, sb, vswitch
@@ -65,13 +66,13 @@ def deleted_port(question: Question, name: str, address: str) -> Evidence:
     fact = f"there is no port {name}"
     fact += f", although interface {interface.name} on this host has that iface-id" if interface else f", which seems to have had {address}"
     if mac and (renamed := _unbound_with(question, mac)):
-        remedy = nbctl("set", TABLE, renamed.name, f"name={atom(name)}")
+        remedy = nbctl("set", TABLE, renamed.name, "name=" + atom(name))
         return Evidence(f"{fact}; the unbound port {renamed.name} has its MAC address", Row(TABLE, renamed.name, "name"), (remedy,))
-    switch, record, words = _switch_of(question, address) if address else (None, "SWITCH", [])
-    words += "lsp-add", record, name, "--", *_settings(question, switch, name, format_mac(mac) if mac else "MAC", address)
-    line = command("ovn-nbctl", *words) + ("" if interface else "  # on its host, `pyovn why` also finds the MAC address")
+    switch, record, words = _switch_of(question, address) if address else (None, Blank("SWITCH"), [])
+    words += "lsp-add", record, name, "--", *_settings(question, switch, name, format_mac(mac) if mac else Blank("MAC"), address)
+    advice = "" if interface else "on its host, `pyovn why` also finds the MAC address"
     row = Row("Logical_Switch", called(switch), "ports", switch.northbound) if switch else Row(TABLE, name, "name")
-    return Evidence(fact, row, (Command(line, words, notes=(NEW_PORT,)),))
+    return Evidence(fact, row, (nbctl(*words, advice=advice, notes=(NEW_PORT,)),))
 
 
 def _unbound_with(question: Question, mac: int) -> LogicalPort | None:
@@ -91,10 +92,10 @@ def _switch_of(question: Question, address: str) -> tuple[Datapath | None, str, 
         if not switches:
             name, words = link_to_new_switch(question, free[0])
             return None, name, [*words, "--"]
-        if len(switches) == 1 and isinstance(link := unlinked(question, free[0], switches[0]).remedy[0], Command):
-            return switches[0], question.record(switches[0]), [*link.words, "--"]
+        if len(switches) == 1 and isinstance(link := unlinked(question, free[0], switches[0]).remedy[0], Fix):
+            return switches[0], question.record(switches[0]), [*link.words[1:], "--"]
     found = routed or [each for each in network.switches() if _has_neighbors(question, each, address)]
-    return (found[0], question.record(found[0]), []) if len(found) == 1 and len(free) < 2 else (None, "SWITCH", [])
+    return (found[0], question.record(found[0]), []) if len(found) == 1 and len(free) < 2 else (None, Blank("SWITCH"), [])
 
 
 def _has_neighbors(question: Question, switch: Datapath, address: str) -> bool:
@@ -106,10 +107,10 @@ def _settings(question: Question, switch: Datapath | None, name: str, mac: str, 
     """The commands that give a new port its addresses, and protect it like the other VMs of its switch."""
     others = question.network.ports(switch.uuid, "") if switch else []
     is_virtual = any(address in ips_of(port) for port in question.network.ports(switch.uuid, "virtual")) if switch else False
-    entry = mac if is_virtual else f"{mac} {address or 'IP'}"
+    entry = mac if is_virtual else joined(" ", [mac, address or Blank("IP")])
     words = ["lsp-set-addresses", name, entry]
     if any(port.security for port in others):
-        words += "--", "lsp-set-port-security", name, f"{mac} {address or 'IP'}"
+        words += "--", "lsp-set-port-security", name, joined(" ", [mac, address or Blank("IP")])
     if groups := _blocking_groups(question, others):
         words += "--", "--id=@port", "get", TABLE, name
     for group in groups:

@@ -36,7 +36,7 @@ def wrong_floating_ips(question: Question) -> Iterator[Evidence]:
 
 
 def _corrected(rule: nb.NAT, column: str, value: str, fact: str) -> Evidence:
-    remedy = nbctl("set", "NAT", rule.uuid, f"{column}={atom(value)}")
+    remedy = nbctl("set", "NAT", rule.uuid, f"{column}=" + atom(value))
     return Evidence(f"the {rule.type} rule for {rule.external_ip} {fact}", rule_row(rule, column), (remedy,))
 
 

@@ -59,7 +59,7 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
     for port, own in question.network.routers(last.datapath.uuid):
         if own.mac == last.packet[slot.ETH_DST]:
             fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which NB_Global reserves for health checks"
-            remedy = nbctl("set", "Logical_Router_Port", port.name, f"mac={atom(mac_for(str(own)))}")
+            remedy = nbctl("set", "Logical_Router_Port", port.name, "mac=" + atom(mac_for(str(own))))
             return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
     mac = format_mac(last.packet[slot.ETH_DST])
     remedy = nbctl("remove", "NB_Global", ".", "options", "svc_monitor_mac", "svc_monitor_mac_dst")

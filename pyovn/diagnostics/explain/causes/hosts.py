@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fix import Blank, command
 from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, similar_network, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
@@ -24,7 +25,7 @@ from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
-from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, on_host
+from pyovn.diagnostics.network.words import atom, called, nbctl, nearest
 from pyovn.diagnostics.outside.segments import joined, physical_ports
 from pyovn.diagnostics.reach.matches import actions_of
 from pyovn.diagnostics.reach.physical import is_vxlan
@@ -67,9 +68,9 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield from (cause for cause in port_faults(question, port) if not cause.is_lost and not port.kind)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
             fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
-            home = next((each.name for each in owners(network, rule.logical_ip)), "PORT")
+            home = next((each.name for each in owners(network, rule.logical_ip)), Blank("PORT"))
             if home != port.name:
-                yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),))
+                yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
             else:
                 yield Evidence(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
 
@@ -130,7 +131,7 @@ def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple
     for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis) if row else ():
         for host in hosts:
             if member.name == f"{column.name}-{host.name}" and member.chassis_name != host.name:
-                return (nbctl("set", "Gateway_Chassis", member.uuid, f"chassis_name={atom(host.name)}"),)
+                return (nbctl("set", "Gateway_Chassis", member.uuid, "chassis_name=" + atom(host.name)),)
     return ()
 
 
@@ -249,7 +250,7 @@ def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:
     # A bridge that serves another physical network too is right if the user has stated that both are one segment.
     alike = [bridge for name, bridge in host.mappings.items() if name != network and _is_one_segment(question, name, network)]
     for bridge in nearest(host.mappings[network], alike, 0.8)[:1]:
-        return replace(cause, remedy=(mapping_fix(host.title, host.mappings | {network: bridge}).line(),))
+        return replace(cause, remedy=(mapping_fix(host.title, host.mappings | {network: bridge}),))
     return cause
 
 
@@ -295,7 +296,7 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
         if witnesses := witnesses_of_death(network, host.name):
             titles = sorted(each.title for each in all_hosts(network) if each.name in witnesses)
             fact = f"{host.title} is down or cut off: it has no session with the southbound database"
-            remedy = (on_host("pyovn doctor", host.title),)
+            remedy = (command("pyovn", "doctor", host=host.title),)
             yield Evidence(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"), remedy)
             return
     yield from _bfd(question, near, far, first, second)
@@ -313,7 +314,7 @@ def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> 
     ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
     types = "/".join(sorted(first.types))
     fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
-    yield Evidence(fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), fate)
+    yield Evidence(fact, Row("Chassis", second.title, "encaps"), (command("ovs-appctl", "bfd/show", host=first.title),), fate)
     if is_new:
         yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
     elif fate is not Fate.LOST:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import with_port
 from pyovn.diagnostics.explain.causes.balancing import used
@@ -22,7 +23,7 @@ def blaming_inner_vip(question: Question, leg: Leg, cause: Evidence) -> Evidence
         return cause
     vip = with_port(leg.seen_destination, leg.tables[-1].packet[slot.TP_DST])
     inner = next((row for row in _nearby(question, leg) if vip in row.vips and (row.protocol or "tcp") == question.traffic.protocol), None)
-    found = _translation(question, leg, vip, inner.vips[vip] or "IP:PORT") if inner else None
+    found = _translation(question, leg, vip, inner.vips[vip] or Blank("IP:PORT")) if inner else None
     if inner is None or found is None:
         return cause
     fact = f"{found.sentence} to {vip}, a VIP of {balancer_title(question, inner)}, and OVN does not balance a translated packet again"

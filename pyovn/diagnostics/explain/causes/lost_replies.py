@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.causes.outside import applied_rule, rule_row, without_gateway
@@ -72,8 +73,8 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         if any(own.covers(address_of(seen)) for own in subnets):
             return None
         fact = f"{called(router)} has given it the source {applied.external_ip}, but {uplink.name} has {subnets[0].with_length}"
-        address = atom(str(subnets[0])) if applied.type == "snat" else "EXTERNAL_IP"
-        return Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={address}"),))
+        address = atom(str(subnets[0])) if applied.type == "snat" else Blank("EXTERNAL_IP")
+        return Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + address),))
     if seen != there.source:
         return None
     fact = f"the request has left {called(router)} with its own source address"

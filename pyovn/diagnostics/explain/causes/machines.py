@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue import ports
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.fault import northbound_fix
+from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
 from pyovn.catalogue.reports import decode
 from pyovn.core.value import replace
@@ -22,7 +22,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
-from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, set_port
+from pyovn.diagnostics.network.words import called, command, nbctl, nearest, set_port
 from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb
@@ -62,14 +62,14 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
         return
     if "dynamic" in listed:
         switch = question.network.datapath(port.datapath)
-        subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
+        subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), Blank("SUBNET"))
         fact = f"{called(port)} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
-        remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
+        remedy = nbctl("set", "Logical_Switch", question.record(switch), "other_config:subnet=" + subnet)
         yield Evidence(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
         fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
         secured = port.security if addresses_in(port.security) and "/" not in "".join(port.security) else ()
-        remedy = nbctl("lsp-set-addresses", port.name, *secured or ["MAC IP" if listed else "unknown"])
+        remedy = nbctl("lsp-set-addresses", port.name, *secured or [Blank("MAC IP") if listed else "unknown"])
         yield Evidence(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
@@ -85,7 +85,7 @@ def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort
     """The cause if a container port has no VLAN tag."""
     if row.parent_name and not row.tag:
         fact = f"{called(port)} is a container in {row.parent_name}, and has no VLAN tag"
-        yield Evidence(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
+        yield Evidence(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", Blank("VLAN")),))
 
 
 def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
@@ -138,7 +138,7 @@ def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitch
     others = question.northbound.where(nb.LogicalSwitchPort, columns="options")
     if fault := changed_hostname(wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))):
         return replace(fault, sentence=f"{fault.sentence}, including {called(port)}")
-    column, fix = Row(ports.TABLE, row.name, "options", row.uuid), northbound_fix("remove", ports.TABLE, row.name, "options", REQUESTED)
+    column, fix = Row(ports.TABLE, row.name, "options", row.uuid), nbctl("remove", ports.TABLE, row.name, "options", REQUESTED)
     subject, was_up = f"{called(port)} may only be on host", is_stranded(question.network, port)
     return replace(
         unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), fate=lost_if(needs_tunnel(question))
@@ -156,7 +156,7 @@ def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchP
         possible = [host for host in hosts if host.ips.isdisjoint(remote)]
     else:
         remedies = {report.remedy for each in question.southbound.where(sb.ChassisPrivate) for report in decode(each.external_ids)}
-        possible = [host for host in hosts if ports.request_fix(port.name, host.name).line() in remedies]
+        possible = [host for host in hosts if ports.request_fix(port.name, host.name) in remedies]
     if not possible or is_registered(REQUESTED(row.options).split(","), possible):
         return None
     return ports.requested_elsewhere(_subject(port, row), possible[0] if len(possible) == 1 else None, hosts)
@@ -171,7 +171,7 @@ def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSw
     sender = question.start.port
     if port.kind == "localport" and sender and is_plugged_here(question, sender) and not is_plugged_here(question, port):
         host = host_name(question, question.network.host_of(sender))
-        remedy = Command(ports.interface_fix("DEVICE", {InterfaceIds.iface_id: port.name}).line(), need=PlugLocalPort(host))
+        remedy = ports.interface_fix(Blank("DEVICE"), {InterfaceIds.iface_id: port.name}).but(need=PlugLocalPort(host), is_northbound=True)
         yield Evidence(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
 
 
@@ -183,7 +183,7 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
         yield from list(unbound(question, port, vm)) or _left_out(question, row, port)
         return
     names = {each.name for each in question.northbound.where(nb.LogicalSwitchPort, "type", "")} - {row.name}
-    near = (nearest(parent, sorted(names), 0.5) or ["VM"])[0]
+    near = next((Guess(name, "VM", "its name is similar") for name in nearest(parent, sorted(names), 0.5)), Blank("VM"))
     remedy = set_port(row.name, "parent_name", near)
     yield Evidence(f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
 
@@ -220,6 +220,8 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
         if parse_mac(InterfaceIds.attached_mac(each.external_ids)) in macs_in(port.addresses):
             return ports.unplugged(_subject(port, row), each.name, InterfaceIds.iface_id(each.external_ids))
     device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
+    if device:
+        device = Guess(device, "DEVICE", "its name or its iface-id is similar to the port's name")
     return ports.unplugged(_subject(port, row), device, iface_ids.get(device, ""))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -53,11 +54,11 @@ def no_router(question: Question, leg: Leg) -> Evidence:
 def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidence:
     """The cause if DHCP options have no default route."""
     routers = question.routers(question.network.datapath(leg.port.datapath))
-    router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row.cidr)), "ROUTER")
-    settings = [f"options:router={router}"]
+    router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row.cidr)), Blank("ROUTER"))
+    settings = ["options:router=" + router]
     if classless := routing_tables(row.options)[0]:
         routes = ", ".join(map(",".join, [*classless, ("0.0.0.0/0", router)]))
-        settings.append(f"options:classless_static_route={atom(f'{{{routes}}}')}")
+        settings.append("options:classless_static_route=" + atom(f"{{{routes}}}"))
     decided, remedy = Row("DHCP_Options", row.cidr, "options", row.uuid), nbctl("set", "DHCP_Options", row.uuid, *settings)
     return Evidence(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
 
@@ -110,7 +111,7 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
         return Evidence(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
-    leave, join = (("Logical_Switch", question.record(each), "ports", row.uuid if row else "PORT") for each in (other, switch))
+    leave, join = (("Logical_Switch", question.record(each), "ports", row.uuid if row else Blank("PORT")) for each in (other, switch))
     return Evidence(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
 
 

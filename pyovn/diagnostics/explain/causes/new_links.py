@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address, ip_interface
 
+from pyovn.catalogue.fix import Blank
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.endpoints.routes import router_addresses
@@ -63,7 +64,7 @@ def gateway_host(question: Question, switch: str) -> str:
     """A host to propose as the gateway on a switch, if possible one that maps its physical network."""
     networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
     hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
-    return hosts[0][1] if hosts else "HOST"
+    return hosts[0][1] if hosts else Blank("HOST")
 
 
 def is_meant_as_uplink(question: Question, port: nb.LogicalRouterPort) -> bool:
@@ -74,7 +75,7 @@ def localnet_to(question: Question, record: str, name: str, segment: Segment) ->
     """Connect a switch to a segment. `record` and `name` are those of the switch."""
     physical, vlan = segment
     localnet = unused_name(question, nb.LogicalSwitchPort, f"{name}-{physical or 'physical'}")
-    words = ["lsp-add-localnet-port", record, localnet, physical or "NETWORK"]
+    words = ["lsp-add-localnet-port", record, localnet, physical or Blank("NETWORK")]
     return [*words, "--", "set", "Logical_Switch_Port", localnet, f"tag_request={vlan}"] if vlan else words
 
 
@@ -153,9 +154,9 @@ def lost_router_ports(question: Question, side: nb.LogicalSwitchPort, switch: Da
     subnet = subnet_on(question, switch, address)
     router = former_router(question, side, subnet)
     deleted = "" if router else _deleted_router(question, side)
-    record = _record(question, router) if router else deleted or "ROUTER"
+    record = _record(question, router) if router else deleted or Blank("ROUTER")
     networks = _networks_on(question, switch, router) | {
-        subnet.version: f"{own or usual_address(question, switch, subnet, router)}/{subnet.prefixlen}"
+        subnet.version: (own or usual_address(question, switch, subnet, router)) + f"/{subnet.prefixlen}"
     }
     words = ["lr-add", deleted, "--"] if deleted else []
     words += ["lrp-add", record, wanted_by(side), *_port_settings(question, switch, networks)]
@@ -192,15 +193,15 @@ def _networks_on(question: Question, switch: Datapath, router: nb.LogicalRouter 
         if not ip_address(address).is_link_local and ip_address(address).version not in subnets:
             subnets[ip_address(address).version] = subnet_on(question, switch, address)
     own = {subnet: usual_address(question, switch, subnet, router) for subnet in subnets.values()}
-    return {subnet.version: f"{address}/{subnet.prefixlen}" for subnet, address in own.items() if address != "IP"}
+    return {subnet.version: f"{address}/{subnet.prefixlen}" for subnet, address in own.items() if address != Blank("IP")}
 
 
 def _port_settings(question: Question, switch: Datapath, networks: dict[int, str]) -> list[str]:
     """The MAC address and the networks of a router port. It gets its old MAC address back if a neighbor still remembers that."""
     texts = [networks[version] for version in sorted(networks)]
     address = texts[0].partition("/")[0]
-    if address == "IP":
-        return ["MAC", *texts]
+    if address == Blank("IP"):
+        return [Blank("MAC"), *texts]
     neighbors = {port.name for port, _ in question.network.routers(switch.uuid)}
     learned = {row.mac for row in question.southbound.where(sb.MACBinding, "ip", address) if row.logical_port in neighbors}
     return [learned.pop() if len(learned) == 1 else mac_for(address), *texts]
@@ -235,10 +236,10 @@ def usual_address(question: Question, switch: Datapath, subnet: Subnet, router: 
         numbers = range(min(LAST_PROPOSED, subnet.num_addresses - 2), 0, -1)
         candidates = filter(None, [preferred, *(str(subnet[number]) for number in numbers)])
         free = (each for each in candidates if all(own.has(int(ip_address(each))) for own in absent) and _is_unused(question, each))
-        return next(free, "IP")
+        return next(free, Blank("IP"))
     if is_provider_network(network, switch.uuid) or any(is_within(hop, str(subnet)) for hop in own_hops):
-        return "IP"
-    return next((str(each) for each in subnet.hosts() if int(each) not in taken), "IP")
+        return Blank("IP")
+    return next((str(each) for each in subnet.hosts() if int(each) not in taken), Blank("IP"))
 
 
 def _is_unused(question: Question, address: str) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import chain
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank, is_testable, northbound_changes
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import INTERNET
@@ -38,7 +39,7 @@ from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import PHYSICAL
-from pyovn.diagnostics.network.words import Command, is_complete, nbctl
+from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.northd.pipeline import Stage
@@ -72,10 +73,14 @@ def _with_nearby_fault(question: Question, cause: Evidence) -> Evidence:
     """`cause` with the row and the fix of a fault near the path, if it has no fix itself or only one with placeholders. The trace then
     often shows just a consequence.
     """
-    if any(not isinstance(each, Command) or each.is_complete for each in cause.remedy) or (cause.row and cause.row.table == "Chassis"):
+    if (
+        is_testable(cause.remedy)
+        or len(northbound_changes(cause.remedy)) < len(cause.remedy)
+        or (cause.row and cause.row.table == "Chassis")
+    ):
         return cause
     for fault in chain.from_iterable(search(question) for search in NEARBY_FAULTS):
-        if fault.row != cause.row and (is_complete(fault.remedy) or not cause.remedy):
+        if fault.row != cause.row and (is_testable(fault.remedy) or not cause.remedy):
             return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy)
     return cause
 
@@ -185,5 +190,7 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
         kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
         fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
         port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
-        remedy = (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} {missing.upper()}"),) if port and port.addresses else ()
+        remedy = (
+            (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing.upper())),) if port and port.addresses else ()
+        )
         yield Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

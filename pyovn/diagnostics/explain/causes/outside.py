@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
@@ -129,8 +130,11 @@ def _published(question: Question, port: LogicalPort, router: str, outside: str,
     need = Publish(router, port, inside, outside, traffic.protocol, traffic.port)
     if not traffic.port:
         return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside, need=need)
-    name, ends = f"{question.goal.name}-{traffic.protocol}-{traffic.port}", (f"[{ip}]" if ":" in ip else ip for ip in (outside, inside))
-    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name, need=need)
+    name, ends = (
+        f"{question.goal.name}-{traffic.protocol}-{traffic.port}",
+        ("[" + ip + "]" if ":" in ip else ip for ip in (outside, inside)),
+    )
+    return nbctl("lb-add", name, *(ip + f":{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name, need=need)
 
 
 def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
@@ -138,14 +142,14 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
     network = question.network
     routers = question.routers(network.datapath(question.entry.datapath)) if question.entry else []
     if question.entry is None or not routers:
-        return "ROUTER", "EXTERNAL_IP"
+        return Blank("ROUTER"), Blank("EXTERNAL_IP")
     far = distances(network, machine.datapath)
     port, address = min(routers, key=lambda each: far.get(each[0].datapath, len(far)))
     used = {row.external_ip for row in question.northbound.where(nb.NAT)} | {str(own.ip) for _, own in routers} | balanced(network).keys()
     used |= {row.nexthop for row in question.northbound.where(nb.LogicalRouterStaticRoute)}
     used |= {ip for each in network.ports(question.entry.datapath) for ip in ips_of(each)}
     used |= {text_of(ip, ipv6=ipv6) for ip, ipv6 in network.mac_bindings(port.name)}
-    free = next((str(each) for each in address.network.hosts() if str(each) not in used), "EXTERNAL_IP")
+    free = next((str(each) for each in address.network.hosts() if str(each) not in used), Blank("EXTERNAL_IP"))
     return question.record(network.datapath(port.datapath)), free
 
 
@@ -260,7 +264,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
         and source != leg.source
     ):
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
-        yield Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
+        yield Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + atom(str(own.ip))),))
     elif fitting is not None:
         fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
@@ -279,7 +283,7 @@ def _not_applied(rule: nb.NAT, fact: str, own: str, subnet: str) -> Evidence:
     if rule.type != "snat" and prefix and prefix.has_subnet:
         return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=snat"),))
     is_foreign = rule.type == "snat" and not is_within(rule.external_ip, subnet)
-    return Evidence(fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, f"external_ip={atom(own)}"),) * is_foreign)
+    return Evidence(fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(own)),) * is_foreign)
 
 
 def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:

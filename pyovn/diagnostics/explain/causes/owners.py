@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fix import Fix, northbound_changes, notes_of, offered
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import Cloud, ids_of
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
@@ -11,7 +12,6 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.view import NORTHBOUND
-from pyovn.diagnostics.network.words import Command, notes_of
 from pyovn.schemas import nb, sb
 
 _TABLES = {table.__table__: table for table in NORTHBOUND}
@@ -23,8 +23,8 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     cloud, subject = _owner_of_row(question, found.row)
     cloud = cloud or cloud_on_path(question)
     # A command for the address that stands for `internet` would make the answer *yes* while all other servers stay unreachable.
-    remedy = () if question.has_internet and any(map(_has_sample_address, found.remedy)) else found.remedy
-    direct = [each for each in remedy if isinstance(each, Command)]
+    remedy = () if question.has_internet and any(map(_has_sample_address, found.remedy)) else offered(found.remedy)
+    direct = northbound_changes(remedy)
     if cloud is not None and direct:
         fix = cloud.fix_for(question.network, direct[0])
         advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *notes_of(direct))
@@ -41,7 +41,7 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
 
 
 def _has_sample_address(command: str) -> bool:
-    return isinstance(command, Command) and any(word.partition("/")[0] in INTERNET.addresses for word in command.words)
+    return isinstance(command, Fix) and any(word.partition("/")[0] in INTERNET.addresses for word in command.change or ())
 
 
 def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, str]:

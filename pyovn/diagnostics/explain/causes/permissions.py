@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
@@ -116,7 +117,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if broken := _unreadable(question, chosen):
         fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, f"match={atom(_respelled(broken.match))}"),))
+        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=" + atom(_respelled(broken.match))),))
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
     if row is None and not _drops_by_default(question, last.datapath, chosen):
         fact = f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: {chosen.match}"
@@ -250,7 +251,7 @@ def _respelled(match: str) -> str:
         for field in nearest(found[0], SYMBOLS, 0.6):
             if not is_unreadable(corrected := match[: found.start()] + field + match[found.end() :]):
                 return corrected
-    return "MATCH"
+    return Blank("MATCH")
 
 
 def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:

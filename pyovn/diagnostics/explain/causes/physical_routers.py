@@ -100,7 +100,7 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
         route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
         if route and route.nexthop == hop:
             fact = f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a physical router"
-            remedy = (nbctl("set", ROUTE, route.uuid, f"nexthop={atom(near[0])}"),) if near else ()
+            remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(near[0])),) if near else ()
             fact += f"; they have {some_of(known)}" if known else ""
             yield Evidence(fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop))
             return

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_interface, ip_network
 
+from pyovn.catalogue.fix import Blank
 from pyovn.diagnostics.clouds.needs import RemoveRoute
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -56,7 +57,7 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
     options, hop = route_options(route.route_table, route.policy), next_hop(question, leg, router)
     named = question.northbound.named(nb.LogicalRouterPort, route.output_port) if route.output_port else None
     is_hop_wrong = hop == route.nexthop and (named is None or covers(named, hop))
-    words = "lr-route-add", question.record(router), route.ip_prefix, "NEXTHOP" if is_hop_wrong else hop
+    words = "lr-route-add", question.record(router), route.ip_prefix, Blank("NEXTHOP") if is_hop_wrong else hop
     port = ("--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port") if route.output_port else ()
     return nbctl("--may-exist", *options, *words, *port)
 
@@ -120,7 +121,7 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     if receiver is not None:
         far = distances(network, receiver.datapath)
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
-        return min(nearer)[1] if nearer else "NEXTHOP"
+        return min(nearer)[1] if nearer else Blank("NEXTHOP")
     if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (hop := _gateway_router(question, leg, beside)):
         return hop
     outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
@@ -138,7 +139,7 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     if len(known) > 1:
         # Of several neighbors, the one that no other route uses is probably meant.
         known -= {route.nexthop for route in static_routes(question, router)}
-    return known.pop() if len(known) == 1 else "NEXTHOP"
+    return known.pop() if len(known) == 1 else Blank("NEXTHOP")
 
 
 def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:

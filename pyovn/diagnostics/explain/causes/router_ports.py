@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import EnableRouter
 from pyovn.diagnostics.database.ports import Datapath
@@ -35,7 +36,7 @@ from pyovn.diagnostics.explain.causes.router_rows import (
 )
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, is_within
-from pyovn.diagnostics.network.words import Command, atom, called, nbctl, nearest, place, set_port
+from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, place, set_port
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -96,7 +97,9 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
     """The cause for a router port that no switch port names. `switch` is the one on which it is missed."""
     switches = [switch] if switch else switches_for(question, port)
     if len(switches) != 1:
-        words = ("lsp-add-router-port", "SWITCH", f"to-{port.name}", port.name) if switches else link_to_new_switch(question, port)[1]
+        words = (
+            ("lsp-add-router-port", Blank("SWITCH"), f"to-{port.name}", port.name) if switches else link_to_new_switch(question, port)[1]
+        )
         remedy = nbctl(*words)
         return Evidence(f"no switch has a port for the router port {port.name}", Row(PORT, port.name, "name", port.uuid), (remedy,))
     (switch,) = switches
@@ -172,9 +175,9 @@ def dangling(question: Question, side: nb.LogicalSwitchPort, address: str, *, ow
     name, binding = SwitchPortOptions.router_port(side.options), question.network.port(side.name)
     free = [row.name for row in free_ports(question) if covers(row, address)]
     if free or not name or binding is None:
-        return _misnamed(side, set_port(side.name, "options:router-port", [*nearest(name, free, 0.5), *free, "ROUTERPORT"][0]))
+        return _misnamed(side, set_port(side.name, "options:router-port", [*nearest(name, free, 0.5), *free, Blank("ROUTERPORT")][0]))
     words = lost_router_ports(question, side, question.network.datapath(binding.datapath), address, own)
-    return _misnamed(side, Command(nbctl(*words), words, notes=(NEW_ROUTER_PORT,)))
+    return _misnamed(side, nbctl(*words, notes=(NEW_ROUTER_PORT,)))
 
 
 def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datapath, subnet: Subnet, *, own: str = "") -> Evidence:
@@ -184,6 +187,6 @@ def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datap
         if is_within(text.partition("/")[0], str(subnet)):
             words, own = ("remove", PORT, port.name, "networks", atom(text), "--"), text.partition("/")[0]
     own = own or usual_address(question, switch, subnet, router_of(question, port))
-    remedy = nbctl(*words, "add", PORT, port.name, "networks", atom(f"{own}/{subnet.prefixlen}"))
+    remedy = nbctl(*words, "add", PORT, port.name, "networks", atom(own + f"/{subnet.prefixlen}"))
     fact = f"the router port {port.name} has {', '.join(port.networks) or 'no address'}, and not the subnet {subnet}"
     return Evidence(fact, Row(PORT, port.name, "networks", port.uuid), (remedy,))

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
@@ -103,7 +104,7 @@ def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence 
     used = {RouterPortOptions.route_table(row.options) for row in question.northbound.among(nb.LogicalRouterPort, "name", names)}
     for route in routes:
         if route.route_table not in used and route.policy != "src-ip" and is_within(destination, route.ip_prefix):
-            remedy = nbctl("set", ROUTE, route.uuid, f"route_table={atom(table)}")
+            remedy = nbctl("set", ROUTE, route.uuid, "route_table=" + atom(table))
             fact += f"; its route {route.ip_prefix} is in the table {route.route_table}, which no port uses"
             return Evidence(fact, route_row(router, route, "route_table"), (remedy,))
     return None
@@ -240,7 +241,7 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
         if row is not None and is_within(address, row.logical_ip):
             port = question.network.port(row.logical_port or "")
             own = [each for each in ips_of(port) if (":" in each) == question.ipv6] if port else []
-            remedy = nbctl("set", "NAT", row.uuid, f"logical_ip={atom(own[0]) if own else 'IP'}")
+            remedy = nbctl("set", "NAT", row.uuid, "logical_ip=" + atom(own[0] if own else Blank("IP")))
             decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
             return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.catalogue.acls import only_local_senders, sender_groups
 from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fault import Need
+from pyovn.catalogue.fix import Need
 from pyovn.catalogue.upstream import NAMED
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.explain.packet_trace import TraceStep

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.explain.causes.new_links import is_meant_as_uplink
@@ -60,8 +61,9 @@ def _in_several(question: Question, port: LogicalPort, uuid: str, switches: list
     fact = f"{called(port)} is in the switches {some_of(list(map(called, switches)))}"
     fact += f", and works only in {called(question.network.datapath(port.datapath))}"
     foreign = [each for each in switches if each is not _home(question, port, switches)]
+    record: str
     if len(foreign) != 1:
-        row, record = Row("Logical_Switch_Port", port.name, "name", uuid), "SWITCH"
+        row, record = Row("Logical_Switch_Port", port.name, "name", uuid), Blank("SWITCH")
     else:
         row, record = Row("Logical_Switch", called(foreign[0]), "ports", foreign[0].northbound), question.record(foreign[0])
     return Evidence(fact, row, (nbctl("remove", "Logical_Switch", record, "ports", uuid),), cause.fate)

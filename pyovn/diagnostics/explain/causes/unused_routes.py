@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -107,7 +108,7 @@ def _session_row(session: nb.BFD, column: str) -> Row:
 
 
 def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Evidence:
-    return Evidence(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}={atom(value)}"),))
+    return Evidence(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),))
 
 
 def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
@@ -133,7 +134,7 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
 
 def _without_host(question: Question, port: LogicalPort, address: str) -> Evidence:
     side = question.network.peer(port)
-    return bfd_without_host(port.name, address, gateway_host(question, side.datapath) if side else "HOST")
+    return bfd_without_host(port.name, address, gateway_host(question, side.datapath) if side else Blank("HOST"))
 
 
 def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Evidence]:
@@ -167,12 +168,12 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
                 yield _corrected(session, "dst_ip", route.nexthop, f"the BFD session of {peer.name} is with {session.dst_ip}")
             elif session.dst_ip in own and route.nexthop not in own:
                 fact = f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop {route.nexthop}"
-                yield Evidence(fact, route_row(router, route), (nbctl("set", ROUTE, route.uuid, f"nexthop={atom(session.dst_ip)}"),))
+                yield Evidence(fact, route_row(router, route), (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip)),))
     sessions = [row for row in northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION) if row.dst_ip in own]
     if all(row.status == "admin_down" for row in sessions) and own:
         fact = f"no route of {called(router)} uses a BFD session with {own[0]}, so {peer.name} does not answer"
         routes = [route for route in static_routes(question, router) if route.nexthop in own]
         words = "--may-exist", "--bfd", "lr-route-add", question.record(router)
         subnet = network_of(question, question.there.source, question.network.datapath(port.datapath)) if question.there else ""
-        remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or "SUBNET", own[0], peer.name)
+        remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or Blank("SUBNET"), own[0], peer.name)
         yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))

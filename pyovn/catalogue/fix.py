@@ -1,0 +1,285 @@
+"""A fix is a command whose words may be blanks or guesses. `why`, `problems` and `doctor` all print fixes by the rules of this module:
+
+- A guess is printed with its reason (`guesses_of`).
+- A fix that joins tenants or networks has no guess. Its guessed words become blanks, and its comment names the likely values.
+- A fix is not printed if no value can work for one of its blanks (`offered`).
+
+Words and fixes are strings, so that they can be printed and compared. Join words with `+`, because an f-string loses their kind.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from pyovn.core.listing import some_of
+from pyovn.core.value import Value
+
+NBCTL = "ovn-nbctl"
+_PLAIN_ATOM = re.compile(r"[\w.-]+")
+_PLAIN_SETTING = re.compile(r"[\w.,:-]+")
+
+
+class Word(str):
+    """A text of which some parts are blanks or guesses."""
+
+    parts: tuple[str, ...]
+
+    def __add__(self, other: str) -> str:
+        return joined("", (self, other))
+
+    def __radd__(self, other: str) -> str:
+        return joined("", (other, self))
+
+
+class Blank(Word):
+    """A placeholder for a value that only the user knows, such as `MAC`. `choices` has all values that can work, if they are known."""
+
+    choices: tuple[str, ...] | None
+
+    def __new__(cls, name: str, choices: Collection[str] | None = None) -> Blank:
+        blank = super().__new__(cls, name)
+        blank.choices = None if choices is None else tuple(sorted(choices))
+        return blank
+
+
+class Guess(Word):
+    """A value that no row states. `blank` is its placeholder, and `reason` completes the sentence "VALUE is a guess: …"."""
+
+    blank: str
+    reason: str
+
+    def __new__(cls, value: str, blank: str, reason: str) -> Guess:
+        guess = super().__new__(cls, value)
+        guess.blank = blank
+        guess.reason = reason
+        return guess
+
+
+def _parts(text: str) -> tuple[str, ...]:
+    return text.parts if type(text) is Word else (text,)
+
+
+def joined(separator: str, texts: Iterable[str]) -> str:
+    """Like `separator.join(texts)`, but blanks and guesses keep their kind."""
+    parts: list[str] = []
+    for number, text in enumerate(texts):
+        if number and separator:
+            parts.append(separator)
+        parts += _parts(text)
+    line = "".join(parts)
+    if not any(isinstance(part, Word) for part in parts):
+        return line
+    word = Word(line)
+    word.parts = tuple(parts)
+    return word
+
+
+def with_blanks(text: str, *names: str) -> str:
+    """A text in which these placeholders are blanks."""
+    pieces = re.split(rf"\b({'|'.join(map(re.escape, names))})\b", text)
+    return joined("", (Blank(piece) if piece in names else piece for piece in pieces))
+
+
+def _rewritten(text: str, rewrite: Callable[[str], str]) -> str:
+    """Apply a function to each part of a text that is not a blank."""
+    parts: list[str] = []
+    for part in _parts(text):
+        if isinstance(part, Blank):
+            parts.append(part)
+        elif isinstance(part, Guess):
+            parts.append(Guess(rewrite(part), part.blank, part.reason))
+        else:
+            parts.append(rewrite(part))
+    return joined("", parts)
+
+
+def _in_quotes(text: str) -> str:
+    escaped = _rewritten(text, lambda part: json.dumps(part, ensure_ascii=False)[1:-1])
+    return joined("", ('"', escaped, '"'))
+
+
+def atom(text: str) -> str:
+    """Quote a string as a value for `set` and `add`."""
+    return text if _PLAIN_ATOM.fullmatch(text) else _in_quotes(text)
+
+
+class Need(Value, frozen=True):
+    """A change that would let the traffic pass."""
+
+
+class Rebind(Need, frozen=True):
+    """Request the host that has the port's interface."""
+
+    port: str
+    host: str
+
+
+class Details(NamedTuple):
+    """All that a fix has besides its words."""
+
+    host: str = ""
+    """The host on which to run the command."""
+    advice: str = ""
+    """A comment for the end of the line."""
+    notes: tuple[str, ...] = ()
+    guess: str = ""
+    """The reason why the whole command is a guess, although each of its words is known."""
+    joins: bool = False
+    """Whether the command links switches, routers or physical networks."""
+    need: Need | None = None
+    """The command's purpose, for a cloud that has its own commands."""
+    is_northbound: bool = False
+    """Whether the command, or the alternative in its advice, changes the northbound database. A cloud may revert such a change."""
+    change: tuple[str, ...] | None = None
+    """The arguments of `ovn-nbctl` that have the same effect, if they differ from the command's own."""
+    shell: str = ""
+    """Further text for the shell that follows the words, such as a pipe."""
+
+
+class Fix(Word):
+    """A command line that would repair a fault."""
+
+    words: tuple[str, ...]
+    """The program and its arguments."""
+    details: Details
+
+    def __new__(cls, words: Iterable[object], **settings: Any) -> Fix:
+        details = Details(**settings)
+        texts = tuple(word if isinstance(word, str) else str(word) for word in words)
+        if details.joins:
+            texts, details = _without_guesses(texts, details)
+        line = shlex.join(texts) + details.shell
+        if comments := list(_comments(texts, details)):
+            line += "  # " + "; ".join(comments)
+        fix = super().__new__(cls, line)
+        fix.words = texts
+        fix.details = details
+        return fix
+
+    def but(self, **settings: Any) -> Fix:
+        """The same command with other details."""
+        return Fix(self.words, **self.details._asdict() | settings)
+
+    def rewritten(self, rewrite: Callable[[str], str]) -> Fix:
+        """The same command, with a function applied to the text of each word."""
+        change = self.details.change
+        if change is not None:
+            change = tuple(_rewritten(word, rewrite) for word in change)
+        words = (_rewritten(word, rewrite) for word in self.words)
+        return Fix(words, **self.details._asdict() | {"change": change, "advice": rewrite(self.details.advice)})
+
+    @property
+    def is_nbctl(self) -> bool:
+        return self.words[0] == NBCTL
+
+    @property
+    def change(self) -> tuple[str, ...] | None:
+        """The arguments of `ovn-nbctl` that have the effect of this command. None if there are none, or if they are not known."""
+        if self.details.change is None and self.is_nbctl and self.details.is_northbound:
+            return self.words[1:]
+        return self.details.change
+
+    @property
+    def is_testable(self) -> bool:
+        """Whether the command's effect can be tried on a copy of the northbound database."""
+        return self.change is not None and not blanks_of(self.change)
+
+
+def _marked_parts(texts: Iterable[str]) -> Iterator[Word]:
+    for text in texts:
+        if isinstance(text, Fix):
+            yield from _marked_parts(text.words)
+        elif type(text) is Word:
+            yield from _marked_parts(text.parts)
+        elif isinstance(text, Word):
+            yield text
+
+
+def _without_guesses(words: Sequence[str], details: Details) -> tuple[tuple[str, ...], Details]:
+    """Replace each guess by its blank, and name it in the advice instead."""
+    hints = [f"{part.blank} may be {part}: {part.reason}" for part in _marked_parts(words) if isinstance(part, Guess)]
+    advice = "; ".join(filter(None, dict.fromkeys([*hints, details.advice])))
+    blanked = []
+    for word in words:
+        parts = (Blank(part.blank) if isinstance(part, Guess) else part for part in _parts(word))
+        blanked.append(joined("", parts))
+    return tuple(blanked), details._replace(advice=advice)
+
+
+def _comments(words: Sequence[str], details: Details) -> Iterator[str]:
+    if details.host:
+        yield f"on {details.host}"
+    choices = {str(part): part.choices for part in _marked_parts(words) if isinstance(part, Blank) and part.choices}
+    for name, values in choices.items():
+        yield f"{name} is one of {some_of(values)}" if len(values) > 1 else f"{name} can only be {values[0]}"
+    if details.advice:
+        yield details.advice
+
+
+def blanks_of(texts: Iterable[str]) -> tuple[str, ...]:
+    """The placeholders in some fixes or words."""
+    return tuple(dict.fromkeys(str(part) for part in _marked_parts(texts) if isinstance(part, Blank)))
+
+
+def guesses_of(fixes: Collection[str]) -> tuple[str, ...]:
+    """A sentence for each guess on which some fixes rest."""
+    sentences = [part.details.guess for part in fixes if isinstance(part, Fix) and part.details.guess]
+    sentences += (f"{part} is a guess: {part.reason}" for part in _marked_parts(fixes) if isinstance(part, Guess))
+    return tuple(dict.fromkeys(sentences))
+
+
+def notes_of(fixes: Iterable[str]) -> list[str]:
+    """The notes of some fixes, without repetitions."""
+    return list(dict.fromkeys(note for fix in fixes if isinstance(fix, Fix) for note in fix.details.notes))
+
+
+def offered(fixes: Sequence[str]) -> tuple[str, ...]:
+    """The commands of a fix if it may be printed, and otherwise none."""
+    has_hopeless_blank = any(isinstance(part, Blank) and part.choices == () for part in _marked_parts(fixes))
+    joins_by_guess = any(isinstance(fix, Fix) and fix.details.joins and fix.details.guess for fix in fixes)
+    return () if has_hopeless_blank or joins_by_guess else tuple(fixes)
+
+
+def is_testable(fixes: Sequence[str]) -> bool:
+    """Whether there are commands, and all can be tried on a copy of the databases."""
+    return bool(fixes) and all(isinstance(fix, Fix) and fix.is_testable for fix in fixes)
+
+
+def is_certain(fixes: Sequence[str]) -> bool:
+    """Whether there are commands, and none needs a value from the user or rests on a guess. A cloud's command may still have a blank
+    that its note explains.
+    """
+    has_blanks = any(blanks_of([fix]) and not is_testable([fix]) for fix in fixes)
+    return bool(fixes) and not has_blanks and not guesses_of(fixes)
+
+
+def northbound_changes(fixes: Iterable[str]) -> list[Fix]:
+    """Those of some fixes that change the northbound database, directly or through a cloud."""
+    return [fix for fix in fixes if isinstance(fix, Fix) and fix.details.is_northbound]
+
+
+def as_seen_on(host: str, fix: str) -> str:
+    """A fix for a user who is on this host."""
+    return fix.but(host="") if isinstance(fix, Fix) and fix.details.host == host else fix
+
+
+def command(*words: object, **settings: Any) -> Fix:
+    """Any command. The settings are those of `Details`."""
+    return Fix(words, **settings)
+
+
+def nbctl(*words: object, **settings: Any) -> Fix:
+    """A command that changes the northbound database."""
+    return Fix((NBCTL, *words), is_northbound=True, **settings)
+
+
+def setting_fix(host: str, key: str, value: str, **settings: Any) -> Fix:
+    """The command that changes a setting of a host. An empty value removes it."""
+    if not value:
+        return command("ovs-vsctl", "remove", "Open_vSwitch", ".", "external_ids", key, host=host, **settings)
+    quoted = value if _PLAIN_SETTING.fullmatch(value) else _in_quotes(value)
+    return command("ovs-vsctl", "set", "Open_vSwitch", ".", f"external_ids:{key}=" + quoted, host=host, **settings)
