@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from pyovn.cli.copies import rows_without_flows
-from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, examined, report
+from pyovn.cli.ctl.session import is_terminal
+from pyovn.cli.nbctl.problems import ERROR, HOSTS, Finding, all_clear, examined, report
 from pyovn.cli.why.invocation import NORTHBOUND, SOUTHBOUND, QuestionRun
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.listing import counted
@@ -27,12 +28,19 @@ def problems_of_files(call: QuestionRun) -> int:
     hosts = _of_hosts(rows_without_flows(call.file(SOUTHBOUND)))
     # Reading the network has already given the note on a newer release.
     found += examined(rows_without_flows(call.file(NORTHBOUND)), hosts, [], is_for_people=not is_json)
-    call.out.write(report(found, has_hosts=bool(hosts), is_json=is_json))
+    _print(call, found, has_hosts=bool(hosts))
     errors = sum(each.severity == ERROR for each in found)
     if "fail-on-error" in call.options and errors:
         call.err.write(f"pyovn problems: {counted(errors, 'error')} found\n")
         return 1
     return 0
+
+
+def _print(call: QuestionRun, found: list[Finding], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
+    is_json = "json" in call.options
+    call.out.write(report(found, has_hosts=has_hosts, is_json=is_json, incomplete=incomplete))
+    if not found and not is_json and is_terminal(call.err):
+        call.err.write(all_clear(has_hosts=has_hosts))
 
 
 def _of_hosts(southbound: list[Change]) -> list[Change]:
@@ -81,5 +89,5 @@ def problems_of_zones(call: QuestionRun) -> int:
         notes += [f"not examined: {gap}{others}" for gap in (missing[:1] if others else missing)]
     for note in dict.fromkeys(notes):
         call.note(note)
-    call.out.write(report(found, has_hosts=all(zone.has_hosts for zone in compared), is_json=is_json, incomplete=missing))
+    _print(call, found, has_hosts=all(zone.has_hosts for zone in compared), incomplete=missing)
     return int("fail-on-error" in call.options and any(each.severity == ERROR for each in found))

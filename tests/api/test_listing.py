@@ -89,8 +89,8 @@ def test_command_imports_no_compatibility_module():
 
 def test_version_option_prints_the_package_version_and_the_git_commit(capsys, tmp_path):
     assert "version" in PROJECT["dynamic"] and run(["--version"]) == 0
-    first, *rest = capsys.readouterr().out.splitlines()
-    assert first.endswith(f"(pyovn {pyovn.__version__})") and rest == [f"commit {commit()}"] * bool(commit())
+    first, _, *rest = capsys.readouterr().out.splitlines()
+    assert first == f"pyovn {pyovn.__version__}" and rest == [f"commit {commit()}"] * bool(commit())
     (package := tmp_path / "pyovn").mkdir()
     for recorded, known in (("$Format:%h$\n", ""), ("1ff1e42\n", "1ff1e42")):
         (package / RECORD).write_text(recorded)

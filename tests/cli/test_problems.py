@@ -102,6 +102,15 @@ def test_show_mentions_problems_only_on_a_terminal() -> None:
     assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` lists them\n")
 
 
+def test_healthy_network_is_reported_only_on_a_terminal() -> None:
+    bench = Databases(ROUTED).bench
+    plain = bench.run("ovn-nbctl", "problems")
+    assert (plain.out, plain.err) == ("", "")
+    out, err = StringIO(), Terminal()
+    assert nbctl.run(["problems"], {}, out=out, err=err, connect=bench.connect) == 0
+    assert (out.getvalue(), err.getvalue()) == ("", "No problems found.\n")
+
+
 def test_problems_reports_an_unbound_port_only_with_the_matching_southbound_database() -> None:
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")

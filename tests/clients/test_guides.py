@@ -114,7 +114,7 @@ def test_command_of_the_guide_for_pipx_compiles_the_modules(checkout, tmp_path):
 
 
 def test_guides_for_venv_and_uv_work(checkout):
-    assert f"(pyovn {__version__}" in follow(checkout, INSTALL, "In a virtual environment")
+    assert f"pyovn {__version__}" in follow(checkout, INSTALL, "In a virtual environment")
     assert checkout.run("type ovn-nbctl").returncode
     _, with_uv, _ = blocks(INSTALL, "With pipx or uv")
     assert "lsp-add" in type_in(checkout, [with_uv, "MANPATH=/opt/uv/pyovn/share/man man ovn-nbctl; ovn-nbctl --version"])

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client, Writer
-    from pyovn.cli.ctl.rows import Key, Rows
+    from pyovn.cli.ctl.rows import Key, Row, Rows
 
     Function = Callable[..., Any]
 
@@ -149,6 +149,7 @@ class Program:
         daemon_variable: str = "",
         after_commit: Callable[[Client, Rows, Writer, Mapping[str, str]], int] | None = None,
         foresee: Callable[[Rows, Any, str], Foresight] | None = None,
+        shown_names: Callable[[Rows], Callable[[str, str], Row | None]] | None = None,
     ) -> None:
         self.name = name
         self.title = title
@@ -181,6 +182,8 @@ class Program:
         """A check that runs once the daemons have applied the change. ovs-vsctl uses it to report interfaces that could not be opened."""
         self.foresee = foresee
         """Computes the result of --preview or --check from the changed rows, the options, and the contents of the --check file."""
+        self.shown_names = shown_names
+        """Makes the function `Rows.find_shown` for a preview."""
 
     @property
     def module_name(self) -> str:

@@ -116,6 +116,8 @@ def find_record(db: Rows, table: Table, name: str) -> Row | None:
         return row
     if name == "." and len(rows := db.all(table.name)) == 1:
         return rows[0]
+    if (row := db.find_shown(table.name, name)) is not None:
+        return row
     for key in db.record_keys.get(table.name, ()):
         matches = by_key(db, table, key, name)
         if len(matches) > 1:

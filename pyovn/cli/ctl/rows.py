@@ -175,6 +175,10 @@ class Rows:
         """The environment, TLS options, and access to OpenFlow switches, other databases, ovn-northd and ovn-controller, for commands
         that need more than their own database.
         """
+        self.find_shown: Callable[[str, str], Row | None] = lambda table, name: None
+        """In a preview, finds the row of a table by the name that the diagnostics show for it."""
+        self.own_names: dict[str, str] = {}
+        """The `name` column of each row that `find_shown` has found, for commands that store a port's name."""
         self.hints: list[Callable[[], str]] = []
         """Functions that return hints to print after the output. They are called only if stderr is a terminal."""
         self.failure = ""

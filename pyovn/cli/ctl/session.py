@@ -188,6 +188,8 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
         db.env, db.tls = session.env, session.options.tls
         db.open_switch, db.connect = session.open_switch, session.connect
         db.ask_compiler, db.ask_controller = session.ask_compiler, session.ask_controller
+        if session.options.preview and session.program.shown_names:
+            db.find_shown = session.program.shown_names(db)
         try:
             printed = run_commands(session, db)
             check_symbols(db)

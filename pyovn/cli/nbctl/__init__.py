@@ -7,12 +7,12 @@ from pyovn.cli.ctl.program import CLUSTER, WAITING, Program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from pyovn.cli.client import Connect, Writer
     from pyovn.cli.ctl.grammar import Options
     from pyovn.cli.ctl.program import Foresight
-    from pyovn.cli.ctl.rows import Key, Rows
+    from pyovn.cli.ctl.rows import Key, Row, Rows
 
 FAMILIES = {
     "general": "init sync show",
@@ -108,6 +108,12 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     return foresight.foresee(db, options, expected)
 
 
+def finder_of_shown_names(db: Rows) -> Callable[[str, str], Row | None]:
+    from pyovn.cli.nbctl.shown_names import ShownNames
+
+    return ShownNames(db).find
+
+
 PROGRAM = Program(
     "ovn-nbctl",
     "OVN northbound DB management utility",
@@ -124,6 +130,7 @@ PROGRAM = Program(
     options_variable="OVN_NBCTL_OPTIONS",
     daemon_variable="OVN_NB_DAEMON",
     foresee=foresee,
+    shown_names=finder_of_shown_names,
 )
 
 

@@ -23,7 +23,7 @@ def by_name_or_uuid(nb: Rows, table: str, name: str, several: str = "") -> Row |
     found = nb.find(table, "name", name)
     if len(found) > 1 and several:
         raise CommandError(f"Multiple {several} named '{name}'.  Use a UUID.")
-    return found[0] if found else None
+    return found[0] if found else nb.find_shown(table, name)
 
 
 def switch_of(nb: Rows, name: str) -> Row:

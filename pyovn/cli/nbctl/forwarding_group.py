@@ -27,7 +27,8 @@ def fwd_group_add(nb: Rows, group: str, switch: str, vip: str, vmac: str, *ports
     if not is_mac(vmac):
         raise CommandError(f"invalid mac address {vmac}")
     check_ports(nb, row, ports)
-    made = nb.new("Forwarding_Group", name=group, vip=vip, vmac=vmac, child_port=sorted(set(ports)))
+    children = sorted({nb.own_names.get(port, port) for port in ports})
+    made = nb.new("Forwarding_Group", name=group, vip=vip, vmac=vmac, child_port=children)
     if liveness:
         made["liveness"] = True
     row.insert("forwarding_groups", [made.uuid])

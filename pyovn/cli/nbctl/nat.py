@@ -125,7 +125,7 @@ def distributed_columns(nb: Rows, kind: str, lport: str | None, mac: str | None)
     port_of(nb, lport)
     if not is_mac(mac):
         raise CommandError(f"invalid mac address {mac}.")
-    return {"logical_port": lport, "external_mac": mac}
+    return {"logical_port": nb.own_names.get(lport, lport), "external_mac": mac}
 
 
 def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: str) -> str | None:

@@ -49,7 +49,14 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     errors = sum(each.severity == ERROR for each in found)
     if fail_on_error and errors:
         nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
+    if not found and not json:
+        nb.hints.append(lambda: all_clear(has_hosts=bool(hosts)))
     return report(found, has_hosts=bool(hosts), is_json=json)
+
+
+def all_clear(*, has_hosts: bool) -> str:
+    """The line for a network without problems. Only a terminal gets it, because scripts take any output for a problem."""
+    return "No problems found.\n" if has_hosts else "No problems found in the northbound database; the hosts were not examined.\n"
 
 
 def report(found: list[Finding], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
@@ -154,7 +161,7 @@ def examined(rows: list[Change], southbound_changes: list[Change], notes: list[s
 
     def findings(some: Iterable[Problem]) -> list[Finding]:
         safe = list(with_owners_fixes(in_release(some, release), copy, hosts))
-        return [Finding(each.text, each) for each in (with_readable_names(safe, copy) if is_for_people else safe)]
+        return [Finding(each.text, each) for each in (with_readable_names(safe, fetch_in(copy)) if is_for_people else safe)]
 
     found = [Finding(line) for line in left_out.splitlines()]
     found += findings(northd.problems)

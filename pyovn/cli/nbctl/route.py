@@ -78,6 +78,7 @@ def lr_route_add(
         check_discard(outport, several, bfd)
     if outport and by_name_or_uuid(nb, "Logical_Router_Port", outport) is None:
         raise CommandError(f"{outport}: port name not found")
+    outport = nb.own_names.get(outport, outport) if outport else outport
     columns: dict[str, Any] = {"ip_prefix": canonical_prefix, "nexthop": hop}
     if outport:
         columns["output_port"] = outport

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
-from pyovn.cli.why.readable import readable_table
+from pyovn.cli.why.readable import readable_result
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
 from pyovn.core.value import Value, replace
@@ -172,7 +172,7 @@ class CheckReport:
         if news and "json" in options:
             self._call.out.write(as_json(CheckSummary(holding == len(self.results), tuple(news)), None if "watch" in options else 2))
         elif news:
-            lines = (line for each in news for line in result_lines(readable_table(network, each), "" if "all" in options else "--all"))
+            lines = (line for each in news for line in result_lines(readable_result(network, each), "" if "all" in options else "--all"))
             heading = "" if before else HEADING
             limits = limit_lines("Not examined", dict.fromkeys(text for each in news for text in each.not_examined))
             self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold", *limits]))

@@ -6,13 +6,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
 import pyovn
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.copies import as_insertions, copy_of, scratch
 from pyovn.cli.row_changes import change_lines
-from pyovn.cli.why.readable import readable_changes
+from pyovn.cli.why.readable import readable_result, readable_sentences
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
@@ -21,6 +21,7 @@ from pyovn.diagnostics.database.versions import note_on
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import Outside
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.file import parse_outside
 from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.diagnostics.policy.dependencies import Dependency
@@ -33,6 +34,8 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
 
+Networks: TypeAlias = tuple[ReadNetwork, ReadNetwork]
+"""The networks before and after a change."""
 MAX_STEPS = 300_000
 """The limit on analysis steps, after which no more pairs of ports are examined. --preview=all has no limit."""
 MAX_WIDTH = 150
@@ -139,37 +142,47 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     newer = [f"{note_on(preview.newer_release)}, and has compiled the copy with its rules"] if preview.newer_release else []
     not_examined = (*newer, *([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
+    networks = preview.networks()
     if not trial.preview:
-        return as_text(_check_lines(failing) if failing else limit_lines("Not examined", [*not_examined, *map(_need, needs)])), refusal
+        return as_text(_check_lines(networks, failing) or limit_lines("Not examined", [*not_examined, *_needs(networks, needs)])), refusal
     effects = consequences(preview, known, None if trial.preview == "all" else MAX_STEPS)
     effects = replace(effects, not_examined=(*not_examined, *effects.not_examined))
     rows = list(change_lines(preview.rows))
     if trial.json:
         return as_json(fields_of(effects) | fields_of(PreviewSummary(tuple(rows), tuple(failing)))), refusal
-    effects = replace(effects, reachability=readable_changes(preview.networks()[0], effects.reachability))
-    return as_text(
-        [*_lines(rows, effects, "" if trial.preview == "all" else MORE), *_check_lines(failing), "Nothing was committed."]
-    ), refusal
+    more = "" if trial.preview == "all" else MORE
+    return as_text([*_lines(networks, rows, effects, more), *_check_lines(networks, failing), "Nothing was committed."]), refusal
 
 
-def _check_lines(failing: Sequence[CheckResult]) -> list[str]:
-    return [HEADING, *(line for each in failing for line in result_lines(each, "pyovn check --all"))] if failing else []
+def _check_lines(networks: Networks, failing: Sequence[CheckResult]) -> list[str]:
+    if not failing:
+        return []
+    results = (readable_result(networks[1], each) for each in failing)
+    return [HEADING, *(line for each in results for line in result_lines(each, "pyovn check --all"))]
 
 
-def _need(need: Dependency) -> str:
-    return f"{need.table} {need.row}: {need.sentence}"
+def _needs(networks: Networks, needs: Sequence[Dependency]) -> list[str]:
+    return _readable(networks, [f"{need.table} {need.row}: {need.sentence}" for need in needs])
+
+
+def _readable(networks: Networks, sentences: Sequence[str]) -> list[str]:
+    """Sentences with the names that rows have before the change, or else after it."""
+    if sentences:
+        for network in networks:
+            sentences = readable_sentences(network, sentences)
+    return list(sentences)
 
 
 def _flow(flow: FlowChange) -> str:
     return f"{SIGNS[flow.change]} {some_of(flow.datapaths, 2)}: {flow.stage} {flow.priority}  {flow.match}  ⇒ {flow.actions}"
 
 
-def _lines(rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
+def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
     flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
-    yield from _section(f"Rows: {len(rows)}", [rows], more)
+    yield from _section(f"Rows: {len(rows)}", [_readable(networks, rows)], more)
     yield from _section(f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost", list(flows.values()), more)
     if effects.problems:
-        yield from _section(f"New problems: {len(effects.problems)}", [[each.text for each in effects.problems]], more)
+        yield from _section(f"New problems: {len(effects.problems)}", [_readable(networks, [each.text for each in effects.problems])], more)
     kinds = _by_kind(effects.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
     otherwise = "no change found" if effects.verdict == UNCHANGED else "some traffic goes to different VMs" if effects.behind else "unknown"
@@ -177,9 +190,11 @@ def _lines(rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
     yield from traffic_lines(kinds, more)
     yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in effects.left_out)
     if effects.behind:
-        yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(effects.behind), more))], more, "")
+        receivers = _readable(networks, [each.receiver for each in effects.behind])
+        behind = [replace(each, receiver=receiver) for each, receiver in zip(effects.behind, receivers)]
+        yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(behind), more))], more, "")
     if effects.dependencies:
-        yield from _section("Requirements outside the databases:", [list(map(_need, effects.dependencies))], more)
+        yield from _section("Requirements outside the databases:", [_needs(networks, effects.dependencies)], more)
     yield from limit_lines("Not examined", effects.not_examined)
 
 

@@ -1,24 +1,26 @@
-"""Prepares answers for people: replaces the names that a cloud has generated for ports. Commands and JSON keep the identifiers."""
+"""Prepares answers for people: shows the names of a cloud's rows instead of their ids. Commands and JSON keep the ids."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, TypeVar
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.names import readable_names, renamed
+from pyovn.diagnostics.endpoints.directory import directory_of
+from pyovn.diagnostics.endpoints.prose import renamed, words_in
+from pyovn.diagnostics.endpoints.shown import has_cloud_port
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.view import ReadNetwork
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
-    from pyovn.diagnostics.policy.difference import TrafficChange
+    from pyovn.diagnostics.explain.listing import TrafficTable
     from pyovn.diagnostics.policy.expectations import CheckResult
 
-Listing = TypeVar("Listing", "TrafficTable", "CheckResult")
 MAX_CHANGES = 6
-_SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing", "against")
+_SENTENCES = ("source", "destination", "sentence", "effect")
+_LISTS = ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
+"""The fields of an `Answer` that have prose."""
 
 
 def _shortened(lines: tuple[str, ...]) -> tuple[str, ...]:
@@ -29,45 +31,53 @@ def _shortened(lines: tuple[str, ...]) -> tuple[str, ...]:
 def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = False) -> Answer:
     if not everything:
         answer = replace(answer, opens=_shortened(answer.opens), closes=_shortened(answer.closes))
-    passed = [name for hop in answer.way if hop.kind == "switch" for name in (hop.inport, hop.outport) if name]
-    names = readable_names(network, [*passed, *answer.ports_briefly])
-    if not names:
+    passed = [name for hop in answer.way for name in (hop.inport, hop.outport) if name]
+    if not answer.owner and not has_cloud_port(network, [*passed, *answer.ports_briefly]):
         return answer
-
-    def hops(way: tuple[Hop, ...]) -> tuple[Hop, ...]:
-        return tuple(replace(hop, name=names.get(hop.name, hop.name)) for hop in way)
-
-    texts = {field: renamed([getattr(answer, field)], names)[0] for field in ("source", "destination", "sentence", "effect")}
-    lists = {
-        field: renamed(getattr(answer, field), names) for field in ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
-    }
-    return replace(answer, way=hops(answer.way), back=hops(answer.back), **texts, **lists)
-
-
-def _shown_ports(lines: Iterable[TrafficLine]) -> set[str]:
-    ports = set()
-    for line in lines:
-        ports |= {*line.senders_briefly, *line.targets_briefly} & {*line.senders, *line.targets}
-    return ports
+    sentences = {field: getattr(answer, field) for field in _SENTENCES}
+    lists = {field: getattr(answer, field) for field in _LISTS}
+    texts = [*sentences.values(), *(text for lines in lists.values() for text in lines)]
+    hops = [hop.name for hop in (*answer.way, *answer.back)]
+    names = directory_of(network).replacements({*words_in(texts), *hops})
+    sentences = {field: renamed(text, names) for field, text in sentences.items()}
+    lists = {field: tuple(renamed(text, names) for text in lines) for field, lines in lists.items()}
+    return replace(answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists)
 
 
-def _renamed_line(line: TrafficLine, names: Mapping[str, str]) -> TrafficLine:
-    return replace(line, senders_briefly=renamed(line.senders_briefly, names), targets_briefly=renamed(line.targets_briefly, names))
+def _renamed_hops(way: Sequence[Hop], names: Mapping[str, str]) -> tuple[Hop, ...]:
+    return tuple(replace(hop, name=names.get(hop.name, hop.name)) for hop in way)
 
 
-def readable_changes(network: ReadNetwork, changes: tuple[TrafficChange, ...]) -> tuple[TrafficChange, ...]:
-    names = readable_names(network, _shown_ports(each.line for each in changes))
-    return tuple(replace(each, line=_renamed_line(each.line, names)) for each in changes)
+def readable_sentences(network: ReadNetwork, texts: Sequence[str]) -> tuple[str, ...]:
+    names = directory_of(network).replacements(words_in(texts)) if texts else {}
+    return tuple(renamed(text, names) for text in texts)
 
 
-def readable_table(network: ReadNetwork, table: Listing) -> Listing:
-    """The same for a table of `pyovn why`, or a result of `pyovn check`."""
-    sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS if hasattr(table, field)}
-    lists = {"on_no_host": table.on_no_host} if hasattr(table, "on_no_host") else {}
-    ports = set(lists.get("on_no_host", ()))
-    for lines in sections.values():
-        ports |= _shown_ports(lines)
-    names = readable_names(network, ports)
-    sections = {field: tuple(_renamed_line(line, names) for line in lines) for field, lines in sections.items()}
-    lists = {field: renamed(texts, names) for field, texts in lists.items()}
-    return replace(table, example=table.example and readable_answer(network, table.example), **lists, **sections)
+def readable_table(network: ReadNetwork, table: TrafficTable) -> TrafficTable:
+    """The same for a table of `pyovn why`. Its groups also say for how many of their endpoints the traffic passes."""
+    example = table.example and readable_answer(network, table.example)
+    table = replace(table, example=example, on_no_host=readable_sentences(network, table.on_no_host))
+    passing = [*table.passes, *table.sometimes]
+    if not table.reached or not passing:
+        return table
+    every = [*passing, *table.one_way, *table.unknown, *table.nothing]
+    source = _share(network, table.source, [line.senders for line in passing], [line.senders for line in every])
+    destination = _share(network, table.destination, [line.targets for line in passing], [line.targets for line in every])
+    return replace(table, source=source, destination=destination)
+
+
+def _share(network: ReadNetwork, group: str, passing: Iterable[Sequence[str]], every: Iterable[Sequence[str]]) -> str:
+    some = _count(network, passing)
+    total = _count(network, every)
+    return group if some == total else f"{some:,} of {total:,} endpoints in {group}"
+
+
+def _count(network: ReadNetwork, sides: Iterable[Sequence[str]]) -> int:
+    """The number of endpoints on one side of some lines. A VM counts once, also if it appears with its VIPs and NAT addresses."""
+    keys = {key for side in sides for key in side}
+    return len({key.rpartition("@")[0] if "@" in key and not network.port(key) else key for key in keys})
+
+
+def readable_result(network: ReadNetwork, result: CheckResult) -> CheckResult:
+    """The same for a result of `pyovn check`."""
+    return replace(result, example=result.example and readable_answer(network, result.example))

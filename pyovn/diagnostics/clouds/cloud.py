@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
-from typing import TypeAlias
+from typing import ClassVar, TypeAlias
 
 from pyovn.catalogue.fix import Fix, joined, notes_of
 from pyovn.core.value import Value
 from pyovn.diagnostics.clouds import needs
+from pyovn.diagnostics.clouds.changes import TERMS, in_terms
+from pyovn.diagnostics.clouds.naming import NamedRow, PlacedPort, Surroundings
 from pyovn.diagnostics.clouds.needs import Allow, Need
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -48,6 +50,8 @@ class Cloud:
     title = ""
     names_rules = True
     """Whether `describe` identifies the rule behind an ACL."""
+    terms: ClassVar[dict[str, str]] = {}
+    """The cloud's words for tables, columns and keys. See `changes.TERMS`."""
 
     def owns(self, name: str, ids: Ids) -> bool:
         """Whether the cloud has made a row."""
@@ -61,17 +65,31 @@ class Cloud:
         """Like `describe`, for the switch or port group that has an ACL with these `external_ids`."""
         return self.describe(table, name, {})
 
-    def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
-        """The most readable name of one of the cloud's ports."""
-        return dns_name
+    def name_of(self, row: NamedRow, around: Surroundings) -> str:
+        """The most readable name of one of the cloud's rows; empty if its `name` column is as good. Other rows may get the same name."""
+        return around.dns_name
+
+    def short_id(self, row: NamedRow) -> str:
+        """A part of the id of one of the cloud's rows, which tells it from others with the same readable name. Empty if its `name`
+        column is short enough for that.
+        """
+        return ""
+
+    def spellings(self, row: NamedRow) -> list[str]:
+        """The generated words by which a sentence may refer to one of the cloud's rows."""
+        return [row.name]
 
     def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         """The other names by which a user may mean any port."""
         return {}
 
-    def main_ports(self, network: ReadNetwork, ports: list[LogicalPort]) -> list[LogicalPort]:
+    def main_ports(self, ports: list[PlacedPort]) -> list[PlacedPort]:
         """Of the ports that have one name, those that the name means."""
         return ports
+
+    def is_never_bound(self, ids: Ids) -> bool:
+        """Whether any port only reserves an address."""
+        return False
 
     def groups(self, ids: Ids) -> dict[str, Rank]:
         """The names of the cloud's groups that contain any port."""
@@ -107,9 +125,10 @@ class Cloud:
 
     def advice(self, direct: Sequence[Fix], subject: str = "") -> str:
         """The advice for a cause that has no `Proposal`. `direct` would correct it in the northbound database."""
-        changes = " and ".join(f"`{command(*each.change)}`" for each in direct if each.change)
+        terms = TERMS | self.terms
+        changes = [phrase for each in direct for phrase in in_terms(each.change or (), terms)]
         advice = f"correct {subject or 'this'} in {self.title}, which {self.reaction()}"
-        return f"{advice}; it has to make the change that {changes} makes" if changes else advice
+        return f"{advice}: {', and '.join(changes)}" if changes else advice
 
     def fix(self, network: ReadNetwork, need: Need, direct: Fix) -> Proposal:
         """The cloud's way to meet a need. `direct` would meet it in the northbound database. It has commands only if the rows prove

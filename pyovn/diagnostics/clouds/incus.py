@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from typing import ClassVar
 
 from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Proposal, Rank, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.clouds.naming import NamedRow
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, called, command
@@ -32,6 +34,13 @@ def _id(name: str) -> str:
 
 class Incus(Cloud):
     names_rules = False
+    terms: ClassVar[dict[str, str]] = {
+        "Logical_Switch": "network",
+        "Logical_Router": "network",
+        "Logical_Switch_Port": "NIC",
+        "Load_Balancer": "network forward or load balancer",
+        "Port_Group": "network ACL",
+    }
 
     def __init__(self, title: str, client: str, admin: str) -> None:
         self.title, self._client, self._admin = title, client, admin
@@ -51,6 +60,11 @@ class Incus(Cloud):
         if _INSTANCE in name:
             return f"instance {name}"
         return f"network #{_id(name or ids.get(f'{self._prefix}_switch', ''))}"
+
+    def short_id(self, row: NamedRow) -> str:
+        """The beginning of the instance's `volatile.uuid`, and the name of the NIC."""
+        instance = row.name.partition(_INSTANCE)[2]
+        return instance[:8] + instance[36:]
 
     def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         """The instance's `volatile.uuid`."""

@@ -6,8 +6,10 @@ from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Rank
 from pyovn.diagnostics.clouds.incus import Incus
 from pyovn.diagnostics.clouds.kubernetes import Kubernetes
 from pyovn.diagnostics.clouds.marked import marked_by
+from pyovn.diagnostics.clouds.naming import NamedRow, PlacedPort, Surroundings
 from pyovn.diagnostics.clouds.openstack import OpenStack
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import NO_UUID, Table
+from pyovn.schemas import nb
 
 CLOUDS = (OpenStack(), Kubernetes(), Incus("Incus", "incus", "incus admin"), Incus("LXD", "lxc", "lxd"))
 
@@ -29,10 +31,41 @@ def describe_holder(table: type[Table], name: str, acl_ids: Ids) -> str:
     return cloud.describe_holder(table, name, acl_ids) if cloud else ""
 
 
-def display_name(port: str, ids: Ids, dns_name: str = "") -> str:
-    """A cloud's readable name for a port; empty if there is none."""
-    cloud = owner_of(port, ids)
-    return cloud.display_name(port, ids, dns_name) if cloud else ""
+def name_of(row: NamedRow, around: Surroundings) -> str:
+    """A cloud's readable name for a row; empty if there is none."""
+    cloud = owner_of(row.name, row.external_ids)
+    name = cloud.name_of(row, around) if cloud else ""
+    return name or label(type(row), row.external_ids)
+
+
+def display_name(port: str, ids: Ids, dns_name: str = "", network: str = "") -> str:
+    """Like `name_of`, for a port of which only the southbound row is known."""
+    row = nb.LogicalSwitchPort(NO_UUID, name=port, external_ids=dict(ids))
+    return name_of(row, Surroundings(dns_name, network))
+
+
+def short_id(row: NamedRow) -> str:
+    """See `Cloud.short_id`."""
+    cloud = owner_of(row.name, row.external_ids)
+    return cloud.short_id(row) if cloud else ""
+
+
+def spellings(row: NamedRow) -> list[str]:
+    """The UUID of a row, and its `Cloud.spellings`. There are none for a row that no cloud has made."""
+    cloud = owner_of(row.name, row.external_ids)
+    return [row.uuid, *cloud.spellings(row)] if cloud else []
+
+
+def main_ports(ports: list[PlacedPort]) -> list[PlacedPort]:
+    """Of the ports that have one name, those that the name means."""
+    for cloud in CLOUDS:
+        ports = cloud.main_ports(ports)
+    return ports
+
+
+def is_never_bound(ids: Ids) -> bool:
+    """Whether a cloud has made a port only to reserve an address."""
+    return any(cloud.is_never_bound(ids) for cloud in CLOUDS)
 
 
 def aliases(port: str, ids: Ids) -> dict[str, Rank]:

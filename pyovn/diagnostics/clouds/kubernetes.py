@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from typing import ClassVar
 from zlib import crc32
 
 from pyovn.catalogue.fix import Fix, with_blanks
@@ -22,6 +23,7 @@ from pyovn.diagnostics.clouds.cloud import (
     prefix,
     with_port,
 )
+from pyovn.diagnostics.clouds.naming import NamedRow, PlacedPort, Surroundings
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
@@ -50,6 +52,7 @@ def pod_name(port: str, ids: Ids) -> str:
 
 class Kubernetes(Cloud):
     title = "ovn-kubernetes"
+    terms: ClassVar[dict[str, str]] = {"Load_Balancer": "Service", "options:requested-chassis": "node"}
 
     def owns(self, name: str, ids: Ids) -> bool:
         return bool(pod_name(name, ids)) or any(key.startswith((_OWN, "k8s-cluster-router", "physical_ips")) for key in ids)
@@ -70,24 +73,24 @@ class Kubernetes(Cloud):
             return f"{rule}{kind} {title.replace(':', '/')}"
         return f"the built-in rule {kind}" if kind and table is nb.ACL else ""
 
-    def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
-        return pod_name(port, ids)
+    def name_of(self, row: NamedRow, around: Surroundings) -> str:
+        return pod_name(row.name, row.external_ids)
 
     def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         if pod := pod_name(port, ids):
             return {pod: Rank.ID, f"pod/{pod}": Rank.ID, pod.partition("/")[2]: Rank.NAME}
         return {f"node/{port.removeprefix('k8s-')}": Rank.ID} if port.startswith("k8s-") else {}
 
-    def main_ports(self, network: ReadNetwork, ports: list[LogicalPort]) -> list[LogicalPort]:
+    def main_ports(self, ports: list[PlacedPort]) -> list[PlacedPort]:
         """A pod's port on its primary network. That is the default network, unless the pod also has a user-defined one with this role."""
-        pods = {_pod(network, port) for port in ports}
+        pods = {pod_name(port.name, port.ids) for port in ports}
         if len(pods) > 1 or "" in pods:
             return ports
-        roles = {port: _role(network, port) for port in ports}
+        roles = {port.name: _role_of_switch(port.switch_ids) for port in ports}
         if "" in roles.values() and _PRIMARY not in roles.values():
             return ports
         wanted = _PRIMARY if _PRIMARY in roles.values() else _DEFAULT
-        return [port for port in ports if roles[port] == wanted] or ports
+        return [port for port in ports if roles[port.name] == wanted] or ports
 
     def groups(self, ids: Ids) -> dict[str, Rank]:
         return {ids["namespace"]: Rank.NAME, f"namespace/{ids['namespace']}": Rank.ID} if "namespace" in ids else {}
@@ -144,8 +147,11 @@ def _pod(network: ReadNetwork, port: LogicalPort | None) -> str:
 
 
 def _role(network: ReadNetwork, port: LogicalPort) -> str:
-    """The role of a port's network: `default`, `primary` or `secondary`. Empty if an older release has not recorded it."""
-    ids = ids_of(network, nb.LogicalSwitch, uuid=network.datapath(port.datapath).northbound)
+    return _role_of_switch(ids_of(network, nb.LogicalSwitch, uuid=network.datapath(port.datapath).northbound))
+
+
+def _role_of_switch(ids: Ids) -> str:
+    """The role of a switch's network: `default`, `primary` or `secondary`. Empty if an older release has not recorded it."""
     return ids.get(f"{_OWN}role", "") if ids.get(f"{_OWN}network", _DEFAULT) != _DEFAULT else _DEFAULT
 
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import ClassVar
 
 from pyovn.catalogue.fix import Blank, Fix
 from pyovn.core.listing import counted, some_of
-from pyovn.diagnostics.clouds import needs
+from pyovn.diagnostics.clouds import needs, neutron_names
 from pyovn.diagnostics.clouds.cloud import (
     Cloud,
     Ids,
@@ -19,6 +20,7 @@ from pyovn.diagnostics.clouds.cloud import (
     port_groups,
     prefix,
 )
+from pyovn.diagnostics.clouds.naming import QUALIFIER, NamedRow, Surroundings
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.balancers import without_port
@@ -53,6 +55,11 @@ _KIND_BY_TABLE = {
     nb.PortGroup: "security group",
     nb.AddressSet: "security group",
 }
+_LABELS: dict[type[Table], str] = {
+    nb.LogicalSwitch: "neutron:network_name",
+    nb.LogicalRouter: "neutron:router_name",
+    nb.LogicalSwitchPort: "neutron:port_name",
+}
 
 
 def _is_group(name: str) -> bool:
@@ -67,11 +74,28 @@ def _id(name: str) -> str:
 
 class OpenStack(Cloud):
     title = "Neutron"
+    terms: ClassVar[dict[str, str]] = {
+        "Logical_Switch": "network",
+        "Logical_Router_Port": "router interface",
+        "Load_Balancer_Health_Check": "health monitor",
+        "Port_Group": "security group",
+        "Address_Set": "address group",
+        "NAT": "floating IP or SNAT rule",
+        "options:requested-chassis": "binding host",
+        "options:network_name": "physical network",
+        "parent_name": "trunk's parent port",
+        "tag_request": "segmentation id",
+        "nexthop": "gateway",
+        "ip_prefix": "destination",
+        "logical_ip": "fixed IP address",
+        "logical_port": "port",
+    }
 
     def owns(self, name: str, ids: Ids) -> bool:
         # Other software, such as the CNI plugin, sets the keys for names too, because OVN's tools display them.
         has_key = any(key.startswith("neutron:") and not key.endswith("_name") for key in ids)
-        return has_key or name.startswith("neutron-") or _is_group(name)
+        is_localnet = name.startswith("provnet-") and is_uuid(name.removeprefix("provnet-"))
+        return has_key or is_localnet or name.startswith("neutron-") or _is_group(name)
 
     def describe(self, table: type[Table], name: str, ids: Ids) -> str:
         for key, kind in _KIND_BY_KEY.items():
@@ -82,19 +106,33 @@ class OpenStack(Cloud):
     def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
         return f"firewall group {_id(name)}" if _FIREWALL_RULE in acl_ids and _is_group(name) else self.describe(table, name, {})
 
-    def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
-        owner, device = ids.get("neutron:device_owner", ""), ids.get("neutron:device_id")
-        if name := ids.get("neutron:port_name") or dns_name:
-            return name
-        if owner == "network:distributed":
-            return "metadata service"
-        return f"instance/{device}" if device and owner.startswith("compute:") else ""
+    def name_of(self, row: NamedRow, around: Surroundings) -> str:
+        return neutron_names.name_of(row, around)
+
+    def short_id(self, row: NamedRow) -> str:
+        return _id(row.name)[:8] if is_uuid(_id(row.name)) and not isinstance(row, nb.LoadBalancer) else row.uuid[:8]
+
+    def spellings(self, row: NamedRow) -> list[str]:
+        words = [row.name]
+        # A router port has the id of its peer on the switch.
+        if is_uuid(_id(row.name)) and not isinstance(row, nb.LogicalRouterPort):
+            words.append(_id(row.name))
+        given = row.external_ids.get("neutron:port_name", "")
+        if given.startswith((neutron_names.VIP_PORT, neutron_names.MONITOR_PORT)):
+            words.append(given)
+        return words
+
+    def is_never_bound(self, ids: Ids) -> bool:
+        return ids.get("neutron:port_name", "").startswith(neutron_names.VIP_PORT)
 
     def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         if not (device := ids.get("neutron:device_id")):
             return {}
         rank = Rank.INSTANCE_ID if is_uuid(device) else Rank.NAME
-        return {device: rank, f"instance/{device}": rank, f"tap{port[:11]}": Rank.ID}
+        aliases = {device: rank, f"instance/{device}": rank, f"tap{port[:11]}": Rank.ID}
+        if ids.get("neutron:device_owner") == neutron_names.METADATA_OWNER:
+            aliases[neutron_names.METADATA] = Rank.NAME
+        return aliases
 
     def groups(self, ids: Ids) -> dict[str, Rank]:
         return dict.fromkeys(f"{ids.get('neutron:security_group_ids', '')} {ids.get(_PROJECT, '')}".split(), Rank.ID)
@@ -106,9 +144,11 @@ class OpenStack(Cloud):
         return "vm-uuid" in interface_ids
 
     def label(self, table: type[Table], ids: Ids) -> str:
-        return ids.get(f"neutron:{_KIND_BY_TABLE[table]}_name", "")
+        return ids.get(_LABELS[table], "") if table in _LABELS else ""
 
     def address_of(self, network: ReadNetwork, name: str) -> str:
+        if neutron_names.is_composed(name):
+            return _balanced_address(network, name)
         if not is_uuid(name):
             return ""
         (rules,) = network.northbound.fetch(nb.NAT, [[]], ("_uuid", "external_ip", "external_ids"))
@@ -157,6 +197,15 @@ class OpenStack(Cloud):
 
 def _fix(sentence: str, rows: Iterable[object] | None, verb: str, *arguments: object, note: str = "") -> Proposal:
     return Proposal(sentence, (causing(rows, "openstack", *verb.split(), *arguments, notes=[note] if note else []),))
+
+
+def _balanced_address(network: ReadNetwork, name: str) -> str:
+    """The address of the load balancer or port forwarding with this readable name."""
+    (balancers,) = network.northbound.fetch(nb.LoadBalancer, [[]], ("_uuid", "name", "vips", "protocol", "external_ids"))
+    for row in balancers:
+        if neutron_names.name_of(row, Surroundings()) == name.partition(QUALIFIER)[0]:
+            return neutron_names.address_of(row)
+    return ""
 
 
 def _router(network: ReadNetwork, name: str) -> str:

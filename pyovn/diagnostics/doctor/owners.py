@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from pyovn.catalogue.fix import Fix
@@ -10,8 +11,9 @@ from pyovn.diagnostics.clouds.cloud import Cloud
 from pyovn.diagnostics.clouds.known import display_name, owner_of
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.endpoints.names import name_in_dns, names_by_address
+from pyovn.diagnostics.endpoints.prose import renamed, words_in
+from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.schemas import nb, sb
 
 
@@ -27,15 +29,24 @@ def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding
     """Replace the ids of a cloud's ports in each finding's first line. A host may have only the southbound database."""
     names = {}
     with suppress(CannotCheck):
-        words = sorted(words_in(each.problem for each in findings))
-        rows = node.rows(sb.PortBinding, "logical_port external_ids datapath mac", "logical_port", words)
-        ports = [row for row in rows if owner_of(row.logical_port, row.external_ids)]
-        records = node.rows(sb.DNS, "records datapaths") if ports else []
-        for port in ports:
-            in_dns = names_by_address(row for row in records if port.datapath in row.datapaths)
-            names[port.logical_port] = display_name(port.logical_port, port.external_ids, name_in_dns(in_dns, port.mac))
-    texts = renamed((each.problem for each in findings), distinct_names(names))
-    return [each._replace(problem=text) for each, text in zip(findings, texts)]
+        names = _names_of_ports(node, words_in(each.problem for each in findings))
+    return [each._replace(problem=renamed(each.problem, names)) for each in findings]
+
+
+def _names_of_ports(node: Node, words: Collection[str]) -> dict[str, str]:
+    rows = node.rows(sb.PortBinding, "logical_port external_ids datapath mac", "logical_port", sorted(words))
+    ports = [row for row in rows if owner_of(row.logical_port, row.external_ids)]
+    if not ports:
+        return {}
+    records = node.rows(sb.DNS, "records datapaths")
+    switches = {row.uuid: datapath_of(row).friendly for row in node.rows(sb.DatapathBinding, "tunnel_key external_ids")}
+    names = {}
+    for port in ports:
+        in_dns = names_by_address(row for row in records if port.datapath in row.datapaths)
+        dns_name = name_in_dns(in_dns, port.mac)
+        names[port.logical_port] = display_name(port.logical_port, port.external_ids, dns_name, switches.get(port.datapath, ""))
+    uses = Counter(names.values())
+    return {port: name for port, name in names.items() if name and uses[name] == 1}
 
 
 def _cloud(node: Node, port: str) -> Cloud | None:

@@ -7,20 +7,10 @@ from typing import NamedTuple
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.cloud import Rank
-from pyovn.diagnostics.clouds.known import CLOUDS
 from pyovn.diagnostics.database.memory import remembered
-from pyovn.diagnostics.database.ports import JOINED, LogicalPort
-from pyovn.diagnostics.endpoints.names import (
-    Candidate,
-    addresses_of_record,
-    cloud_addresses,
-    cloud_groups,
-    names_by_address,
-    own_groups,
-    ports_by_machine,
-    ports_with_alias,
-    readable_names,
-)
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.candidates import Candidate, cloud_addresses, cloud_groups, cloud_routers, named_ports, own_groups
+from pyovn.diagnostics.endpoints.directory import directory_of
 from pyovn.diagnostics.network.addresses import (
     NO_UNICAST,
     PortAddress,
@@ -80,12 +70,10 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     name, _, own = text.rpartition("@")
     if text == INTERNET.key:
         return INTERNET
-    if port is not None and port.kind == "localnet":
-        raise Unclear(f"{text} leads to a physical network; name an address there, or internet")
+    if port is not None:
+        return _end_named(network, text, port)
     if any(is_within(address, each) for each in NO_UNICAST):
         raise Unclear(f"{text} is not a unicast address")
-    if port is not None:
-        return end_of(network, port)
     if name and plain_address(own):
         end, own = find_end(network, name), plain_address(own)
         return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
@@ -94,7 +82,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if not address:
         found = resolve(network, text)
         if found and found.port:
-            return end_of(network, found.port)
+            return _end_named(network, text, found.port)
         if not found or not found.address:
             return None
         return End(found.address, found.address, None, (found.address,))
@@ -109,25 +97,26 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     return End(end.key if end else address, address, end.port if end else None, (address,))
 
 
+def _end_named(network: ReadNetwork, text: str, port: LogicalPort) -> End:
+    if port.kind == "localnet":
+        raise Unclear(f"{text} leads to a physical network; name an address there, or internet")
+    return end_of(network, port)
+
+
 @remembered
 def candidates(network: ReadNetwork, text: str) -> list[Candidate]:
     """The objects of the highest rank that a name or id may mean, the ports first. A list of names means none."""
     if text.startswith(("@", "switch:")):
         found = list(own_groups(network, text))
     elif text and "," not in text:
-        named = [*map(network.port, sorted(ports_by_machine(network).get(text, ()))), *_ports_in_dns(network, text.lower())]
-        found = [Candidate(Rank.NAME, port.name, port=port) for port in named if port and port.kind != JOINED]
-        for search in (ports_with_alias, own_groups, cloud_groups, cloud_addresses):
-            found += search(network, text)
+        searches = named_ports, own_groups, cloud_groups, cloud_routers, cloud_addresses
+        found = [each for search in searches for each in search(network, text)]
     else:
         return []
     highest = max((each.rank for each in found), default=Rank.NAME)
     found = list({each.word: each for each in found if each.rank == highest}.values())
-    ports = sorted((each.port for each in found if each.port), key=lambda port: port.name)
-    for cloud in CLOUDS:
-        if len(ports) > 1:
-            ports = cloud.main_ports(network, ports)
-    return [Candidate(highest, port.name, port=port) for port in ports] + [each for each in found if not each.port]
+    main = directory_of(network).main_ports([each.port.name for each in found if each.port])
+    return [each for each in found if not each.port or each.port.name in main]
 
 
 def resolve(network: ReadNetwork, text: str) -> Candidate | None:
@@ -142,13 +131,12 @@ def resolve(network: ReadNetwork, text: str) -> Candidate | None:
 
 
 def _told_apart(network: ReadNetwork, text: str, ports: list[LogicalPort]) -> list[str]:
-    """The names of the ports that `text` fits. Each has the name that `pyovn graph` shows, or if that is `text` too, its address."""
-    readable, names = readable_names(network, (port.name for port in ports)), []
+    """The names that `pyovn graph` shows for the ports that `text` fits. Each has the port's address, unless that is `text`."""
+    names = []
     for port in ports:
-        hint = readable.get(port.name, port.friendly)
-        if hint.partition(" (…")[0] == text:
-            hint = next(iter(ips_of(port)), "") if port.name in readable else ""
-        names.append(port.name if hint in ("", text, port.name) else f"{port.name} ({hint})")
+        name = directory_of(network).shown_for(nb.LogicalSwitchPort, port.name)
+        addresses = ips_of(port)
+        names.append(f"{name} ({addresses[0]})" if addresses and not plain_address(text) else name)
     return names
 
 
@@ -272,24 +260,6 @@ def _address_texts(network: ReadNetwork) -> tuple[list[sb.PortBinding], list[str
     return rows, ["".join(row.mac).lower() for row in rows]
 
 
-def _ports_in_dns(network: ReadNetwork, name: str) -> list[LogicalPort]:
-    """The ports with the addresses of a name in any domain. Tenants may share addresses, so the switches that use the record are
-    preferred.
-    """
-    found = set()
-    for row in network.northbound.where(nb.DNS):
-        keys = [key for key in row.records if name in (key, key.partition(".")[0])]
-        for address in addresses_of_record(" ".join(row.records.get(key, "") for key in keys)):
-            ports = owners(network, address)
-            if len(ports) > 1:
-                users = {
-                    each.uuid for each in network.northbound.where(nb.LogicalSwitch, columns="dns_records") if row.uuid in each.dns_records
-                }
-                ports = [port for port in ports if network.datapath(port.datapath).northbound in users] or ports
-            found.update(ports)
-    return sorted(found, key=lambda port: port.name)
-
-
 def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     """The error for a name that matches nothing, with suggestions."""
     rows = [row for row in network.northbound.where(nb.LogicalSwitchPort, columns="name type") if row.type != "router"]
@@ -302,13 +272,14 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     if router := network.northbound.named(nb.LogicalRouter, text):
         ports = network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row.name for row in ports))}")
+    if directory_of(network).find(nb.LogicalRouter, text):
+        return Unclear(f"{text} is a router, and has no VMs on a private network")
     groups = [row.name for row in network.northbound.where(nb.PortGroup, columns="name")]
     switches = [called(each) for each in network.switches()]
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
-    in_dns = names_by_address(network.northbound.where(nb.DNS)).values()
-    names = {*(row.name for row in rows), *ports_by_machine(network), *in_dns, *groups, *switches, INTERNET.key}
+    names = {*(row.name for row in rows), *directory_of(network).suggestions(), *groups, *switches, INTERNET.key}
     near = nearest(text, names | network.names_elsewhere(), 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):

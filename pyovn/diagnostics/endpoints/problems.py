@@ -5,15 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from pyovn.catalogue.fix import Fix
-from pyovn.diagnostics.clouds.known import describe, display_name, label, owner_of
+from pyovn.diagnostics.clouds.known import describe, owner_of
 from pyovn.diagnostics.clouds.needs import Rebind
-from pyovn.diagnostics.database.fetch import fetch_in
-from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
+from pyovn.diagnostics.database.fetch import Fetch, fetch_in
+from pyovn.diagnostics.endpoints.directory import TABLES, Directory, directory_in
+from pyovn.diagnostics.endpoints.prose import renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref, tables_of
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb
+
+
+class Advice(str):
+    """A remedy that is only a comment, because the change must be made in a cloud."""
 
 
 def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound: Store | None) -> Iterator[Problem]:
@@ -32,31 +37,35 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
             yield problem._replace(remedy=cloud.fix_line(network, direct, ""))
         else:
             is_changed = problem.row in direct.words or problem.uuid in direct.words
-            yield problem._replace(remedy=f"# {cloud.advice([direct], describe(table, name, ids) if table and is_changed else '')}")
+            subject = describe(table, name, ids) if table and is_changed else ""
+            yield problem._replace(remedy=Advice(f"# {cloud.advice([direct], subject)}"))
 
 
 def _is_owned(northbound: Store, port: str) -> bool:
     return any(owner_of(port, row.external_ids) for row in northbound.find(nb.LogicalSwitchPort, "name", port))
 
 
-def _names_in(texts: Iterable[str], northbound: Store) -> dict[str, str]:
-    """The readable names of the clouds' ports, switches and routers that some texts mention."""
-    words, names = words_in(texts), dict[str, str]()
-    ports = {ref: row for ref, row in northbound.rows(nb.LogicalSwitchPort).items() if row.name in words}
-    for switch in northbound.rows(nb.LogicalSwitch).values():
-        if refs := ports.keys() & switch.ports:
-            in_dns = names_by_address(filter(None, map(northbound.rows(nb.DNS).get, switch.dns_records)))
-            for port in (ports[ref] for ref in refs):
-                addresses = (*port.addresses, port.dynamic_addresses or "")
-                names[port.name] = display_name(port.name, port.external_ids, name_in_dns(in_dns, addresses))
-        if switch.name in words:
-            names[switch.name] = label(nb.LogicalSwitch, switch.external_ids)
-    for router in northbound.rows(nb.LogicalRouter).values():
-        if router.name in words:
-            names[router.name] = label(nb.LogicalRouter, router.external_ids)
-    return distinct_names(names)
+def with_readable_names(problems: Sequence[Problem], northbound: Fetch) -> list[Problem]:
+    """Show the names of a cloud's rows instead of their ids. Commands keep the ids."""
+    directory = directory_in(northbound)
+    texts = (text for each in problems for text in (each.fact, _advice_in(each)))
+    names = directory.replacements(words_in(texts)) if problems else {}
+    readable = []
+    for problem in problems:
+        remedy = renamed(problem.remedy, names) if _advice_in(problem) else problem.remedy
+        readable.append(problem._replace(row=_row_name(directory, problem), fact=renamed(problem.fact, names), remedy=remedy))
+    return readable
 
 
-def with_readable_names(problems: Sequence[Problem], northbound: Store) -> list[Problem]:
-    names = _names_in((each.text for each in problems), northbound)
-    return [each._replace(row=names.get(each.row, each.row), fact=renamed([each.fact], names)[0]) for each in problems]
+def _advice_in(problem: Problem) -> str:
+    return problem.remedy if isinstance(problem.remedy, Advice) else ""
+
+
+def _row_name(directory: Directory, problem: Problem) -> str:
+    table = TABLES.get(problem.table)
+    if table is None:
+        return problem.row
+    row = directory.rows(table).get(problem.uuid)
+    if row is not None and problem.row in (row.name, row.uuid):
+        return directory.shown(table, row.uuid)
+    return directory.shown_for(table, problem.row)

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import accumulate
 from operator import or_
 from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.endpoints.groups import find_groups, grouped, is_name, machines_on, single_end
 from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.endpoints.shown import shown_datapath, shown_end
 from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.outdated import outdated, unchecked_hosts, used_by
@@ -272,14 +273,27 @@ def _keys(ends: Iterable[End]) -> tuple[str, ...]:
 
 
 def _briefly(network: ReadNetwork, ends: list[End]) -> tuple[str, ...]:
-    switches = Counter[str]()
+    """The names to show for one side of a line. A switch stands for all of its VMs, or all but a few."""
+    switches: dict[tuple[str, str], list[Datapath]] = {}
     names: list[str] = []
-    for datapath, some in grouped(ends).items():
-        whole = machines_on(network, datapath) if datapath and len(some) > 2 else frozenset()
-        others = in_order(end.name for end in whole - some)
-        is_whole = len(whole) > max(2, 4 * len(others)) and len(others) <= 3 and not {end.name for end in some}.intersection(others)
-        exception = f" (but {', '.join(others)})" if others else ""
-        switches.update([f"{called(network.datapath(datapath))}{exception}"] if is_whole else [])
-        names += (end.name for end in (some - whole if is_whole else some))
-    by_name = (f"switch {name}" if switches[name] == 1 else f"{switches[name]:,} switches named {name}" for name in in_order(switches))
-    return (*by_name, *in_order(names))
+    for uuid, some in grouped(ends).items():
+        whole = machines_on(network, uuid) if uuid and len(some) > 2 else frozenset()
+        others = whole - some
+        is_nearly_all = len(whole) > max(2, 4 * len(others)) and len(others) <= 3
+        if is_nearly_all and {end.name for end in some}.isdisjoint(end.name for end in others):
+            switch = network.datapath(uuid)
+            switches.setdefault((called(switch), _exceptions(network, others)), []).append(switch)
+            some -= whole
+        names += (shown_end(network, end) for end in some)
+    groups = {}
+    for (name, exceptions), namesakes in switches.items():
+        if len(namesakes) == 1:
+            groups[name + exceptions] = f"switch {shown_datapath(network, namesakes[0])}{exceptions}"
+        else:
+            groups[name + exceptions] = f"{len(namesakes):,} switches named {name}{exceptions}"
+    return (*(groups[key] for key in in_order(groups)), *in_order(names))
+
+
+def _exceptions(network: ReadNetwork, ends: Collection[End]) -> str:
+    names = in_order(shown_end(network, end) for end in ends)
+    return f" (except {', '.join(names)})" if names else ""

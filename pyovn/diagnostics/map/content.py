@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from pyovn.diagnostics.clouds.naming import QUALIFIER
 from pyovn.diagnostics.map.parts import GROUPINGS, OWNERS, Group, Parts, alone
 from pyovn.diagnostics.picture.layout import Drawing, draw
 from pyovn.diagnostics.picture.network import natural
@@ -90,21 +91,20 @@ def _ordered(tiles: list[Content]) -> list[Content]:
 
 def _tiles(groups: list[tuple[Group, dict[str, str]]]) -> list[Content]:
     """The tiles of groups, each with the view that it leads to."""
-    titles = Counter((group.kind, group.title) for group, _ in groups)
-    return [_tile(group, view, has_namesake=titles[group.kind, group.title] > 1) for group, view in groups]
+    return [_tile(group, view) for group, view in groups]
 
 
-def _tile(group: Group, view: dict[str, str], *, has_namesake: bool) -> Content:
-    """One tile. If another has the same name, it also shows the start of its row's UUID, and the names of its first ports."""
+def _tile(group: Group, view: dict[str, str]) -> Content:
+    """One tile. If another has the same name, it also shows the names of its first ports."""
     ports = [port for place in group.members for port in place.ports]
     switches = sorted((place.title for place in group.members if place.kind == "switch" and place.id != group.id), key=natural)
     notes = group.members[0].notes if group.kind in ("switch", "host") else _first(switches)
-    title, note = group.title, ", ".join(notes)
-    if has_namesake:
+    note = ", ".join(notes)
+    if QUALIFIER in group.title:
         names = ", ".join(_first(sorted((port.title for port in ports), key=natural)))
-        title, note = f"{title} ({group.id[:8]})", ": ".join(filter(None, (note, names)))
+        note = ": ".join(filter(None, (note, names)))
     return {
-        "kind": group.kind, "title": title, "view": view, "note": note,
+        "kind": group.kind, "title": group.title, "view": view, "note": note,
         "places": [] if group.kind in OWNERS else [place.id for place in group.members],
         "counts": {"switch": len(switches), "port": len(ports)}, "down": sum(port.state == "down" for port in ports),
         "mistakes": sum(not problem.is_idle for problem in dict(_located(group.members))),
@@ -122,11 +122,7 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
     return {
         "tiles": [],
         "picture": svg(drawing) if picture.places else "",
-        "ports": [
-            _port(port, parts.word_for(port)) | {"places": [switch, hosts.get(port.host, "")]}
-            for port, switch in parts.ports
-            if port.name in shown
-        ],
+        "ports": [_port(port) | {"places": [switch, hosts.get(port.host, "")]} for port, switch in parts.ports if port.name in shown],
         "rules": {ref: _rules(rule_set) for ref, rule_set in sets.items()},
         "places": {place.id: [rule_set.id for rule_set in place.rules] for place in picture.places if place.rules},
         "problems": _problems(picture.places),
@@ -151,10 +147,10 @@ def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = No
     return [{"text": each.text, "remedy": each.remedy, "idle": each.is_idle, "place": where.get(each, "")} for each in listed]
 
 
-def _port(port: ShownPort, asked: str) -> Content:
-    """The JSON object for a port. `asked` is the name by which a reachability question refers to it."""
+def _port(port: ShownPort) -> Content:
+    """The JSON object for a port. `ask` is the name by which a reachability question refers to it."""
     return {
-        "name": port.name, "title": port.title, "ask": asked, "switch": port.switch, "state": port.state, "addresses": port.addresses,
+        "name": port.name, "title": port.title, "ask": port.title, "switch": port.switch, "state": port.state, "addresses": port.addresses,
     }  # fmt: skip
 
 

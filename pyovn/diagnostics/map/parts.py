@@ -39,7 +39,6 @@ class Parts:
         self.places = {place.id: place for place in whole.places}
         self.ports = [(port, place.id) for place in whole.places if place.kind == "switch" for port in place.ports]
         """All ports, each with the id of its switch."""
-        self._titles = Counter(port.title for port, _ in self.ports)
         self._near = defaultdict[str, list[Element]](list)
         for one, other in (link.ends for link in whole.links):
             self._near[one].append(self.places[other])
@@ -47,12 +46,6 @@ class Parts:
         self._private = {ref for ref, place in self.places.items() if self._has_one_router(place)}
         """The ids of the logical switches that are linked to exactly one router and to no physical network."""
         self._groups: dict[str, dict[str, Group]] = {}
-
-    def word_for(self, port: ShownPort) -> str:
-        """The name by which the page's reachability form refers to this port: its title if that is unique, otherwise its logical port
-        name.
-        """
-        return port.title if self._titles[port.title] == 1 else port.name
 
     def groupings(self) -> list[str]:
         """The entries of `GROUPINGS` by which this network has at least one group."""
@@ -119,7 +112,7 @@ class Parts:
         """
         endpoints = [
             (port, switch) for port, switch in self.ports
-            if ends & {port.name, self.word_for(port), *((port.title, *port.addresses) if switch in way else ())}
+            if ends & {port.name, port.title, *(port.addresses if switch in way else ())}
         ]  # fmt: skip
         refs = (*way, *(switch for _, switch in endpoints))
         return self.only({ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in endpoints)))

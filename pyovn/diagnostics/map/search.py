@@ -62,7 +62,7 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
     for port, switch in parts.ports:
         text, detail = " ".join((port.title, port.name, *port.addresses, *port.floating)), " ".join((port.switch, *port.addresses[:1]))
         owners = f"project {port.project}", f"namespace {port.namespace}", f"host {port.host}"
-        yield _Entry(text, port.title, detail, [switch], {"box": switch, "row": port.name}, parts.word_for(port), owners)
+        yield _Entry(text, port.title, detail, [switch], {"box": switch, "row": port.name}, port.title, owners)
     for some in sets.values():
         for rule in some.rules:
             text, view = f"{some.kind} {some.title} {rule.title} {rule.detail}", {"box": holders[some.id][0], "row": rule.uuid}

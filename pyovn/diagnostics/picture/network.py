@@ -7,8 +7,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
-from pyovn.diagnostics.clouds.known import display_name, label, tenant
-from pyovn.diagnostics.endpoints.names import name_in_dns, names_by_address
+from pyovn.diagnostics.clouds.known import is_never_bound, tenant
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints.directory import Directory, directory_in
 from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.picture.picture import SEVERAL, Element, Link, Picture, ShownPort, State
@@ -31,17 +32,19 @@ Faults = Mapping[str, Sequence[Problem]]
 
 def picture(northbound: Store, southbound: Store | None, problems: Sequence[Problem] = ()) -> Picture:
     """The whole network; without a southbound database, there are no hosts."""
-    problems = with_readable_names(list(with_owners_fixes(problems, northbound, southbound)), northbound) if problems else ()
+    if problems:
+        problems = with_readable_names(list(with_owners_fixes(problems, northbound, southbound)), fetch_in(northbound))
     faults = defaultdict[str, list[Problem]](list)
     for problem in problems:
         faults[problem.uuid].append(problem)
     hosts = _Hosts(southbound)
-    rules = Rules(northbound, faults)
+    names = directory_in(fetch_in(northbound))
+    rules = Rules(northbound, faults, names)
     all_links = links(northbound)
     floating = _floating_ips(northbound, all_links)
-    switches = [_with_floating_ips(switch, floating) for switch in _switches(northbound, hosts, faults, rules)]
+    switches = [_with_floating_ips(switch, floating) for switch in _switches(northbound, hosts, faults, rules, names)]
     networks = {end for link in all_links for end in link.ends if end.startswith(NETWORK)}
-    routers = list(_routers(northbound, hosts, faults, rules))
+    routers = list(_routers(northbound, hosts, faults, rules, names))
     outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
     ports = [port for switch in switches for port in switch.ports]
     return Picture((*outside, *_listed_once([*routers, *switches]), *hosts.places(ports, faults)), tuple(all_links), tuple(problems))
@@ -82,11 +85,6 @@ def part(whole: Picture, *, hosts: bool) -> Picture:
     return Picture(places, () if hosts else whole.links, whole.problems)
 
 
-def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort, dns_name: str = "") -> str:
-    """The display name of a row, or its uuid if it has none."""
-    return label(type(row), row.external_ids) or display_name(row.name, row.external_ids, dns_name) or row.name or row.uuid
-
-
 def natural(text: str) -> list[tuple[int, str]]:
     """A key that sorts vm2 before vm10."""
     return [(len(part), part) if part.isdecimal() else (0, part) for part in re.split(r"(\d+)", text)]
@@ -122,21 +120,21 @@ class _Hosts:
             yield Element(ref, "host", name, endpoints, tuple(bound[name]), tuple(faults.get(ref, ())))
 
 
-def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
+def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: Directory) -> Iterator[Element]:
     networks = _networks(store)
     ports = store.rows(nb.LogicalSwitchPort)
-    for row in sorted(store.rows(nb.LogicalSwitch).values(), key=lambda row: (natural(title(row)), row.uuid)):
-        name = title(row)
+    titles = {ref: names.shown(nb.LogicalSwitch, ref) for ref in store.rows(nb.LogicalSwitch)}
+    for row in sorted(store.rows(nb.LogicalSwitch).values(), key=lambda row: (natural(titles[row.uuid]), row.uuid)):
+        name = titles[row.uuid]
         held = [ports[ref] for ref in row.ports if ref in ports]
-        in_dns = names_by_address(filter(None, map(store.rows(nb.DNS).get, row.dns_records)))
-        guests = [_port(port, name, hosts, faults, in_dns) for port in held if port.type not in JOINTS]
+        guests = [_port(port, name, hosts, faults, names) for port in held if port.type not in JOINTS]
         guests.sort(key=lambda port: natural(port.title))
         wrong = _wrong(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
         yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row), (row.name,))
 
 
-def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults, in_dns: Mapping[str, str]) -> ShownPort:
+def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults, names: Directory) -> ShownPort:
     host = hosts.of(row.name)
     texts = [row.dynamic_addresses or ""] if any("dynamic" in text for text in row.addresses) else row.addresses
     addresses = tuple(word for text in texts for word in split_words(text)[1:])
@@ -145,16 +143,19 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults,
         state = "disabled"
     elif host or row.type not in BOUND or (not hosts.is_known and row.up):
         state = "up"
+    elif is_never_bound(row.external_ids):
+        state = "unknown"
     else:
         state = "down" if hosts.is_known or row.up is False else "unknown"
-    shown = title(row, name_in_dns(in_dns, tuple(texts)) if in_dns else "")
+    shown = names.shown(nb.LogicalSwitchPort, row.uuid)
     owner, problems = tenant(row.external_ids), tuple(faults.get(row.uuid, ()))
     return ShownPort(row.name, shown, switch, addresses, host, state, problems, owner.get("project", ""), owner.get("namespace", ""))
 
 
-def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
+def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: Directory) -> Iterator[Element]:
     ports, nats = store.rows(nb.LogicalRouterPort), store.rows(nb.NAT)
-    for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(title(row)), row.uuid)):
+    titles = {ref: names.shown(nb.LogicalRouter, ref) for ref in store.rows(nb.LogicalRouter)}
+    for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(titles[row.uuid]), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
         # Check both names: all ports of a gateway router are bound to its host, but a distributed gateway port is bound as `cr-PORT`.
         gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
@@ -164,7 +165,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
         addresses = *(text for port in held for text in port.networks), *(nats[ref].external_ip for ref in row.nat if ref in nats)
-        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row), (row.name, *addresses))
+        yield Element(row.uuid, "router", titles[row.uuid], tuple(notes), (), (*wrong, *joints), rules.of(row), (row.name, *addresses))
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:

@@ -21,7 +21,7 @@ class ShownPort(NamedTuple):
     name: str
     """The logical port's name, which is unique."""
     title: str
-    """The display name."""
+    """The name to show, which the tools accept for this port."""
     switch: str
     """The switch's title."""
     addresses: tuple[str, ...]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
+from pyovn.diagnostics.endpoints.directory import Directory
 from pyovn.diagnostics.picture.picture import Rule, RuleKind, RuleSet
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref
@@ -15,8 +16,10 @@ from pyovn.schemas import nb
 class Rules:
     """Finds the ACLs and load balancers of each switch and router. `faults` maps a row's UUID to its problems."""
 
-    def __init__(self, store: Store, faults: Mapping[str, Sequence[Problem]]) -> None:
-        self._store, self._faults = store, faults
+    def __init__(self, store: Store, faults: Mapping[str, Sequence[Problem]], names: Directory) -> None:
+        self._store = store
+        self._faults = faults
+        self._names = names
         groups = store.rows(nb.LoadBalancerGroup).values()
         self._shared = {row.uuid: self._balancers(row.uuid, f"group {row.name}", row.load_balancer) for row in groups}
         self._by_switch = defaultdict[str, list[RuleSet]](list)
@@ -41,7 +44,7 @@ class Rules:
     def _balancers(self, holder: str, title: str, refs: Iterable[Ref[nb.LoadBalancer]]) -> RuleSet:
         rows = list(filter(None, map(self._store.rows(nb.LoadBalancer).get, refs)))
         details = ("; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows)
-        rules = (self._rule(row.uuid, row.name or row.uuid[:8], detail) for row, detail in zip(rows, details))
+        rules = (self._rule(row.uuid, self._names.shown(nb.LoadBalancer, row.uuid), detail) for row, detail in zip(rows, details))
         return _rule_set(f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title)))
 
     def _rule(self, uuid: str, title: str, detail: str) -> Rule:

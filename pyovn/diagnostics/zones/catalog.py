@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from pyovn.core.listing import counted, some_of
+from pyovn.diagnostics.clouds.naming import QUALIFIER
+from pyovn.diagnostics.clouds.neutron_names import is_composed
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.provenance import Copy, time_text
 from pyovn.diagnostics.zones.outline import Outline, canonical
@@ -88,7 +90,8 @@ class Catalog:
 
     def is_unknown(self, word: str) -> bool:
         """Whether no zone can have a port, a VM, a group or a service with this name."""
-        if self.naming(word):
+        # An outline lacks the names that are put together from several rows.
+        if self.naming(word) or QUALIFIER in word or is_composed(word):
             return False
         name = word.lower().removeprefix("service/")
         labels = {label for zone in self.zones for label in zone.outline.labels}

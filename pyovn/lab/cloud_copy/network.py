@@ -11,8 +11,8 @@ from functools import partial
 from ipaddress import IPv4Address, ip_address
 
 from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints.directory import directory_of
 from pyovn.diagnostics.endpoints.lookup import resolve
-from pyovn.diagnostics.endpoints.names import readable_names
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import Outside
 from pyovn.diagnostics.network.view import ReadNetwork, bridge_mappings, segment_of
@@ -91,12 +91,13 @@ class CloudCopy(Network):
         self._find_dormant_hosts()
         self._read = self.read_databases()
         ports = [port.logical_port for port in self._layout().ports.values() if port.type in MACHINE_TYPES]
-        readable = readable_names(self._read, ports)
-        taken = {*self.nodes, *self.dormant_hosts, *ports}
+        directory = directory_of(self._read)
+        taken = {*self.nodes, *self.dormant_hosts}
         for port in ports:
-            name = readable.get(port, "")
-            self._port_names[port] = name if is_name(name) and name not in taken else port
-        self._ports_by_name = {port: port for port in ports} | {name: port for port, name in self._port_names.items()}
+            shown = directory.shown_for(nb.LogicalSwitchPort, port)
+            name = port if shown in taken else shown
+            self._port_names[port] = name if is_name(name) else port
+            self._ports_by_name |= {port: port, name: port}
         if not self.machines:
             self._physical_networks.build()
         layout = self._layout()

@@ -7,6 +7,7 @@ import pytest
 
 from pyovn.cli.copies import scratch
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.endpoints.problems import with_readable_names
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem
@@ -48,7 +49,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         (KUBERNETES, "web-n1 dhcp", ["none for an ordinary pod"]),
         (NEUTRON, "db1 dhcp", ["yes: db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"]),
         (NEUTRON, "web1 dns", ["yes: web1 reaches 198.51.100.53, its DNS server"]),
-        (NEUTRON, "web1 metadata", ["unknown", "metadata service on h1.cloud.test", "ask there"]),
+        (NEUTRON, "web1 metadata", ["unknown", "metadata/front on h1.cloud.test", "ask there"]),
         (KUBERNETES, "client-n1 web-n1 tcp/8080", ["shop/client-n1 on n1", "ingress[0] of NetworkPolicy shop/web", "kubectl apply"]),
         (KUBERNETES, "client-n1 web-n1 icmp", ["change:", "a rule without ports"]),
         (KUBERNETES, "client-n1 service/shop/web-n2 tcp/443", ["no: Service shop/web-n2", "kubectl patch -n shop service web-n2"]),
@@ -93,7 +94,7 @@ def test_json_has_the_command_of_the_cloud_in_owner_too():
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
     problems = [Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)]
-    shown = with_readable_names(problems, scratch(nb, rows_in(nb, zone.file("nb"))))
+    shown = with_readable_names(problems, fetch_in(scratch(nb, rows_in(nb, zone.file("nb")))))
     assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
 
 
@@ -134,7 +135,7 @@ def test_name_that_another_port_takes_too_is_ambiguous(monkeypatch, key, name):
     assert NEUTRON.why(f"web1 {name} tcp/22").status == 0
     mark_app1(monkeypatch, key, name)
     reply = NEUTRON.why(f"web1 {name} tcp/22")
-    assert reply.status == 2 and "name one of the" in reply.text and "(app1)" in reply.text, reply.text
+    assert reply.status == 2 and "name one of the" in reply.text and "(10.0.2.77)" in reply.text, reply.text
 
 
 def ids_of_db1():

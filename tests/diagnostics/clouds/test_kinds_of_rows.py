@@ -81,7 +81,7 @@ def test_ambiguous_address_lists_the_names_in_dns():
     for switch, name in (("red", "frontend"), ("blue", "backend")):
         northbound.add(port(switch, f"id-of-{switch}", "10.0.0.5", neutron_revision_number=1))
         northbound.add(f"-- --id=@d create DNS records:{name}=10.0.0.5 -- add Logical_Switch {switch} dns_records @d")
-    assert "id-of-blue (backend), id-of-red (frontend)" in northbound.why("10.0.0.5 internet")
+    assert "name one of them: backend, frontend" in northbound.why("10.0.0.5 internet")
 
 
 def acl(group, direction, priority, match, action="drop", **marks):
@@ -157,7 +157,7 @@ def test_firewall_group_is_not_taken_for_a_security_group():
 
 def test_acl_that_neutron_has_not_made_gets_no_security_group_rule():
     northbound = neutron().add(f"pg-add {GROUP} {uuid(22)}", acl(GROUP, "to-lport", 1001, f"outport == @{GROUP} && ip4"))
-    assert_advice(northbound.why("vm1 vm2 tcp/22"), "`acl-add ")
+    assert_advice(northbound.why("vm1 vm2 tcp/22"), "add a rule to pg_")
 
 
 def test_snat_is_enabled_by_a_command_only_with_one_gateway():
@@ -175,14 +175,19 @@ def test_route_is_removed_by_a_command_only_if_neutron_has_marked_it(is_marked):
 
 def test_port_that_neutron_has_not_made_gets_no_command_of_neutron():
     northbound = neutron().add(port(f"neutron-{uuid(11)}", "own", "10.0.1.6"), "lsp-set-enabled own disabled")
-    assert_advice(northbound.why("vm1 own"), "lsp-set-enabled own enabled")
+    assert_advice(northbound.why("vm1 own"), "set port own to enabled")
 
 
 def test_advice_keeps_the_row_and_the_needed_change():
     northbound = neutron(gateways=1).add(
         f"lb-add dns 10.0.3.10:53 10.0.2.5:5353 udp -- lr-lb-add {ROUTER} dns -- ls-lb-add neutron-{uuid(12)} dns"
     )
-    assert_advice(northbound.why("vm1 10.0.3.10 udp/53"), "column load_balancer", f"`ls-lb-add neutron-{uuid(11)} dns`", "in Neutron")
+    assert_advice(
+        northbound.why("vm1 10.0.3.10 udp/53"),
+        "column load_balancer",
+        f"attach load balancer dns to network neutron-{uuid(11)}",
+        "in Neutron",
+    )
 
 
 def test_rule_that_allows_outranks_a_drop_in_a_reversed_group_of_incus():
@@ -201,6 +206,6 @@ def test_any_cloud_that_marks_its_rows_gets_advice(key, value, title):
     northbound = Northbound(port("net", "web", "10.16.0.3", **marks), port("net", "db", "10.16.0.4", **marks), "pg-add closed db")
     text = northbound.add(acl("closed", "to-lport", 2000, "outport == @closed && ip", **marks)).why("--no-preview web db tcp/5432")
     if title:
-        assert_advice(text, "ACL to-lport 2000 of port group closed", f"correct this in {title}, which may revert", "`acl-add closed")
+        assert_advice(text, "ACL to-lport 2000 of port group closed", f"correct this in {title}, which may revert", "add a rule to closed")
     else:
         assert "fix:     ovn-nbctl acl-add closed" in text

@@ -89,10 +89,11 @@ def test_routers_with_the_same_name_are_different_groups():
     network = Databases(f"{ROUTED}ovn-nbctl create Logical_Router name=r1")
     view = View(network.nb, network.sb)
     tiles = [tile for tile in json.loads(view.state({"by": "router"}))["tiles"] if tile["kind"] == "router"]
-    assert {tile["title"] for tile in tiles} == {f"r1 ({row.uuid[:8]})" for row in network.nb.rows(nb.LogicalRouter).values()}
+    assert {tile["title"] for tile in tiles} == {f"r1~{row.uuid[:8]}" for row in network.nb.rows(nb.LogicalRouter).values()}
     assert sorted(tile["note"] for tile in tiles) == ["", "db, web: vm1, vm2, vm3"]
     groups = [json.loads(view.state(tile["view"])) for tile in tiles]
-    assert sorted(map(drawn, groups)) == [["physnet", "public", "r1", "db", "web"], ["r1"]]
+    first, second = sorted(tile["title"] for tile in tiles)
+    assert sorted(map(drawn, groups)) == [["physnet", "public", first, "db", "web"], [second]]
 
 
 def test_why_query_with_a_switch_as_endpoint_asks_for_one_of_its_vms():

@@ -191,7 +191,7 @@ def test_name_shared_by_a_vm_and_a_network_is_reported_as_ambiguous(lab):
     change(lab, """set Logical_Switch_Port b 'external_ids:"neutron:port_name"=db'""")
     change(lab, """set Logical_Switch red 'external_ids:"neutron:network_name"=db'""")
     done = lab.sh("node1", "echo never internet db | pyovn check -")
-    assert done.status == 2 and "db is ambiguous; name one of these: b, switch:db" in done.out + done.err
+    assert done.status == 2 and "db is ambiguous; name one of these: b (10.0.2.2), switch:db" in done.out + done.err
 
 
 @pytest.mark.parametrize("ids", ["iface-id=c-typo", "iface-id-ver=2"])

@@ -24,7 +24,7 @@ def table(net, words, kind="passes"):
 def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
     type_in(net, ONLY_VM1)
     assert net.must("node1", "pyovn why --from any --to db tcp/5432").splitlines()[:6] == [
-        "yes: tcp/5432 passes from any to db",
+        "yes: tcp/5432 passes from 1 of 3 endpoints in any to db",
         "",
         "  passes   vm1                → vm2  tcp/5432",
         "  blocked  the internet, vm3  → vm2  tcp/5432",
@@ -94,9 +94,13 @@ def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
         (
             "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2' -- set Logical_Switch_Port vm2 'external_ids:\"neutron:port_name\"=shop'",
             "internet 10.0.1.2",
-            "10.0.1.2 is the address of 2 ports; name one of them: vm1, vm2 (shop)",
+            "10.0.1.2 is the address of 2 ports; name one of them: vm1, shop",
         ),
-        ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
+        (
+            "lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www",
+            "www vm2",
+            "www fits 2 ports; name one of them: vm1 (10.0.1.2), vm3 (10.0.1.3)",
+        ),
         (
             "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",
             "internet 10.0.1.2",
@@ -138,4 +142,4 @@ def test_pod_is_shown_by_its_name_and_cannot_take_the_name_of_a_namespace(net, o
     assert "shop/vm2" in net.sh("node1", "ovn-nbctl --preview acl-add db to-lport 5 tcp drop").out
     assert "shop/vm2" in net.sh("node1", "echo never vm1 shop tcp/80 | pyovn check -").out
     type_in(net, "lsp-add web lab_shop -- set Logical_Switch_Port lab_shop external_ids:namespace=lab external_ids:pod=true")
-    assert "shop is ambiguous; name one of these: lab_shop (lab/shop), namespace/shop" in net.sh("node1", "pyovn why vm1 shop").err
+    assert "shop is ambiguous; name one of these: lab/shop, namespace/shop" in net.sh("node1", "pyovn why vm1 shop").err
