@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import cache, cached_property
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
@@ -22,9 +22,10 @@ from pyovn.logical.actions.environment import Action, EncodeEnvironment, OpenFlo
 from pyovn.logical.actions.fields import Load
 from pyovn.logical.actions.flow import Clone
 from pyovn.logical.actions.nested import Nested
+from pyovn.logical.actions.options import DHCPV4_OPTIONS, Option
 from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.actions.reader import ActionContext
-from pyovn.logical.constants import Constant
+from pyovn.logical.constants import Constant, Format
 from pyovn.logical.expression import And, Compare, Expression, Or, Resident
 from pyovn.logical.lexer import Cursor, LogicalError, Token, spans, tokenize
 from pyovn.logical.parser import NO_SCOPE, FieldRef, Name, Scope, parse, parse_field
@@ -34,7 +35,6 @@ A = TypeVar("A")
 
 _KEPT = 1 << 12
 _KEEPING_NAMES = Scope(keeps_names=True)
-_ANY_RELEASE = ActionContext().of_any_release()
 _OPENING = ("(", "{")
 _CLOSING = (")", "}")
 
@@ -64,6 +64,12 @@ class MatchUses:
     def fields(self) -> frozenset[str]:
         """The fields and predicates as they are written, such as `tcp.dst` and `ip4`."""
         return frozenset(token.name for token in tokenize(self.text) if token.kind == "id" and token.name in SYMBOLS)
+
+    @property
+    def addresses(self) -> list[Constant]:
+        """The IP addresses and prefixes as they are written."""
+        constants = (token.constant for token in tokenize(self.text))
+        return [each for each in constants if each and each.format in (Format.IPV4, Format.IPV6)]
 
     @cached_property
     def expression(self) -> Expression | None:
@@ -106,6 +112,11 @@ class MatchUses:
     def sets(self, field: str) -> list[str]:
         """The names of the port groups or address sets to which a field may be equal."""
         return sets_in(self.equalities(field))
+
+    def only_port(self, field: str) -> str | None:
+        """The port, if the whole match is `inport == "PORT"` or `outport == "PORT"`."""
+        ports = self.ports(field)
+        return ports[0] if ports and isinstance(self.expression, Compare) else None
 
     def requires(self, condition: str) -> bool:
         """Whether each part of a condition, such as `reg8[17] == 1`, is among the `conditions` of the match."""
@@ -166,11 +177,31 @@ class Unknown(Value, frozen=True):
         raise LogicalError(f"Unknown action {self.text}")
 
 
+class _AnyOptions(dict[str, Option]):
+    """The DHCP options of any release. One that pyovn does not know may have a value of any type."""
+
+    def get(self, name: str, default: Any = None, /) -> Option:
+        return super().get(name) or Option(name, -1, "host_id")
+
+
+_ANY_RELEASE = ActionContext(dhcpv4_options=_AnyOptions(DHCPV4_OPTIONS)).of_any_release()
+
+
 class ActionUses:
     """The actions of a flow. Those that do not parse are `Unknown`, and `drop;` is no action."""
 
     def __init__(self, text: str) -> None:
-        self.actions = _parsed(text)
+        self.text = text
+
+    @cached_property
+    def actions(self) -> tuple[Action, ...]:
+        return _parsed(self.text)
+
+    def calls(self, *keywords: str) -> bool:
+        """Whether one of these keywords occurs outside of strings and comments. The action need not parse, so this is fast."""
+        if not any(keyword in self.text for keyword in keywords):
+            return False
+        return any(token.kind == "id" and token.name in keywords for token in tokenize(self.text))
 
     def of(self, kind: type[A]) -> list[A]:
         """The actions of a class that apply to the packet itself."""

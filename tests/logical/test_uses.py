@@ -3,6 +3,7 @@
 import pytest
 
 from pyovn.logical.actions.conntrack import CtNat
+from pyovn.logical.actions.dhcp import PutDhcpOptions
 from pyovn.logical.actions.fields import Load
 from pyovn.logical.actions.flow import Next, Output
 from pyovn.logical.lexer import respelled
@@ -59,6 +60,17 @@ def test_unknown_action_does_not_hide_the_others():
     actions = action_uses("reg0 = 1; teleport(a; b) { c; }; ct_snat(10.0.0.1); next; rest")
     assert list(map(type, actions.actions)) == [Load, Unknown, CtNat, Next, Unknown]
     assert actions.of(Unknown)[0] == Unknown("teleport", "teleport(a; b) { c; };")
+
+
+def test_dhcp_option_of_a_newer_release_does_not_hide_the_others():
+    (action,) = action_uses('reg0[3] = put_dhcp_opts(offerip = 10.0.0.2, color = "red", mtu = 1400); next;').of(PutDhcpOptions)
+    assert [setting.option.name for setting in action.settings] == ["offerip", "color", "mtu"]
+
+
+def test_keyword_in_a_string_is_not_called():
+    actions = action_uses('log(name="output", verdict=allow); next;')
+    assert actions.calls("log")
+    assert not actions.calls("output")
 
 
 @pytest.mark.parametrize("text", ["drop;", "/* drop */", ""])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, doubt
@@ -14,12 +13,20 @@ from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.outside.segments import contested_learners
+from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import intersect
 from pyovn.diagnostics.reach.steps import marked_ports
-from pyovn.diagnostics.reach.ties import decision_of
+from pyovn.diagnostics.reach.ties import Tie, decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases
+from pyovn.logical.actions.balance import CtLb
+from pyovn.logical.actions.conntrack import CtNat, CtNext
+from pyovn.logical.actions.environment import Action
+from pyovn.logical.actions.fields import Load
+from pyovn.logical.constants import format_constant
+from pyovn.logical.uses import action_uses, field_named, match_uses
 from pyovn.northd.pipeline import Stage
+from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds
 
@@ -28,13 +35,21 @@ _RULES = {
     Stage.LR_IN_POLICY: "routing policies",
     Stage.LR_IN_IP_ROUTING: "routes",
     Stage.LR_IN_DNAT: "NAT rules",
+    Stage.LR_OUT_SNAT: "NAT rules",
     Stage.LS_IN_LB: "load balancers",
 }
-"""The stages whose flows come from northbound rules that can contradict each other."""
+"""The northbound rules from which the flows of a stage come."""
+_HARMLESS = (Stage.LS_IN_PRE_ACL, Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB, Stage.LS_IN_DNS_RESPONSE)
+"""The stages whose flows overlap in healthy networks: several ways to skip conntrack, and one DNS reply for each address family."""
+_REPORTED_ELSEWHERE = (Stage.LS_IN_L2_LKUP, Stage.LR_IN_ARP_RESOLVE, Stage.LR_IN_DEFRAG)
+"""`duplicates.py` and `contested.py` name the owners of a shared address, and `_undefined_losses` covers the last stage. A tie in any
+stage that is not listed gives a doubt.
+"""
 _ABOVE_ACLS = 34000
 """Flows from this priority upward are ovn-northd's own."""
-_ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && ")
-_NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
+_TRACKED_OR_TRANSLATED: set[tuple[Action, ...]] = {(CtNext("dnat"),), (CtNat("ct_dnat"),)}
+_NEXT_HOPS = (field_named(NEXT_HOP_IPV4), field_named(NEXT_HOP_IPV6))
+_DESTINATIONS = tuple(map(field_named, ("outport", "ip4.dst", "ip6.dst", "ip4.src", "ip6.src")))
 
 
 def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
@@ -45,7 +60,7 @@ def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Evide
 def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The undefined outcomes of which the engine has followed the best."""
     for tie in journey.ties:
-        if {tie.flow.actions, tie.rival.actions} == {"ct_next;", "ct_dnat;"}:
+        if {decision_of(tie.flow.actions), decision_of(tie.rival.actions)} == _TRACKED_OR_TRANSLATED:
             fact = f"a route with ecmp_symmetric_reply and a load balancer of {place(tie.datapath)} match with the same priority"
             yield doubt(f"{fact}, so only a connection's first packet may be translated", tie.boxes, fate=Fate.AT_RISK)
     for step in journey.steps:
@@ -71,17 +86,53 @@ def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
         if stage is Stage.LR_OUT_UNDNAT:
             fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
             yield doubt(f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes)
-        elif stage in _RULES:
-            kind = "load balancers" if "ct_lb" in tie.flow.actions + tie.rival.actions else _RULES[stage]
-            fact = f"two {kind} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
-            yield doubt(f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes)
+        elif stage not in (*_HARMLESS, *_REPORTED_ELSEWHERE):
+            fact = f"two {_kind_of(tie, stage)} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
+            yield doubt(f"{fact}: {_rule(tie.flow, tie.rival)}, or {_rule(tie.rival, tie.flow)}", tie.boxes)
 
 
-def _rule(flow: sb.LogicalFlow) -> str:
-    """A flow's match without ovn-northd's tests of registers, and its decision."""
-    match = _ADDED_TO_MATCH.sub("", flow.match)
-    decision = ", ".join(each for each in decision_of(flow.actions) if each != "ct_dnat" and not each.startswith("reg8"))
-    return f"{match} ⇒ {_NEXT_HOP.sub('via ', decision) or 'continue'}"
+def _kind_of(tie: Tie, stage: Stage | None) -> str:
+    if any(action_uses(flow.actions).has(CtLb) for flow in (tie.flow, tie.rival)):
+        return "load balancers"
+    if stage is None:
+        return "logical flows"
+    return _RULES.get(stage, f"logical flows in {stage.stage_name}")
+
+
+def _rule(flow: sb.LogicalFlow, rival: sb.LogicalFlow) -> str:
+    """A flow's match without ovn-northd's tests of registers, and how its decision differs from its rival's."""
+    conditions = [part for part in conjuncts(flow.match) if not _is_internal(part)]
+    own = decision_of(flow.actions)
+    other = decision_of(rival.actions)
+    outcome = _outcome(own)
+    if outcome == _outcome(other):
+        outcome = " ".join(action.format() for action in own if action not in other).removesuffix(";") or outcome
+    return f"{' && '.join(conditions) or flow.match} ⇒ {outcome}"
+
+
+def _is_internal(condition: str) -> bool:
+    """Whether a condition tests only registers and the state of the connection."""
+    fields = match_uses(condition).fields
+    return bool(fields) and all(field.startswith(("reg", "ct.", "ct_", "flags.")) for field in fields)
+
+
+def _outcome(decision: tuple[Action, ...]) -> str:
+    if not decision:
+        return "drop"
+    return ", ".join(filter(None, map(_in_words, decision))) or "continue"
+
+
+def _in_words(action: Action) -> str:
+    """The address or port that an action chooses; empty if it chooses none."""
+    if isinstance(action, CtNat):
+        return action.address
+    if isinstance(action, CtLb) and action.backends:
+        return f"backends={','.join(backend.format() for backend in action.backends)}"
+    if isinstance(action, Load) and action.target in _NEXT_HOPS and not isinstance(action.value, str):
+        return f"via {format_constant(action.value)}"
+    if isinstance(action, Load) and action.target in _DESTINATIONS:
+        return action.format().removesuffix(";")
+    return ""
 
 
 def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:

@@ -33,9 +33,42 @@ def test_rules_of_one_priority_do_not_affect_packets_on_which_they_agree(net):
     type_in(net, f"{ALLOW} -- acl-add db to-lport 5 'tcp.dst >= 80 && tcp.dst <= 81' allow -- acl-add db to-lport 5 'tcp.dst == 22' drop")
     type_in(net, f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 81, 77)}")
     type_in(net, f"{FLOATING} -- lr-nat-add r1 dnat_and_snat 172.16.0.10 10.0.2.2")
-    for question in ("vm1 vm2 tcp/80", "vm1 10.9.9.9 tcp/80", "vm2 internet"):
+    for question in ("vm1 vm2 tcp/80", "vm1 10.9.9.9 tcp/80", "internet 172.16.0.10 tcp/80"):
         assert statuses(net, question) == {YES}
     assert statuses(net, "vm1 vm2 tcp/22") == {NO}
+
+
+@pytest.mark.parametrize("addresses", [("172.16.0.9", "192.168.77.1"), ("192.168.77.1", "172.16.0.9"), ("172.16.0.9", "172.16.0.10")])
+def test_answer_is_unknown_if_two_rules_translate_one_source(net, addresses):
+    for address in addresses:
+        type_in(net, f"lr-nat-add r1 dnat_and_snat {address} 10.0.2.2")
+    assert statuses(net, "vm2 internet") == {UNKNOWN}
+    output = net.sh("node1", "pyovn why --no-preview vm2 internet").out
+    assert "two NAT rules of router r1" in output
+    assert all(f"⇒ {address}" in output for address in addresses)
+
+
+def test_rules_that_differ_only_in_an_unlisted_action_give_a_doubt_that_shows_it(net):
+    type_in(net, "lr-policy-add r1 5 tcp allow pkt_mark=1 -- lr-policy-add r1 5 'tcp.dst == 80' allow pkt_mark=2")
+    assert statuses(net, "vm1 vm2 tcp/80") == {UNKNOWN}
+    assert "tcp.dst == 80 ⇒ pkt.mark = 2" in net.sh("node1", "pyovn why --no-preview vm1 vm2 tcp/80").out
+
+
+AGREEING = {
+    "log and label": f"{ALLOW} -- --log --name=drop --label=7 acl-add db to-lport 5 tcp allow-related",
+    "stateless ACLs": (
+        f"{BALANCER.format('good', 80, 2)} -- {ALLOW} -- "
+        "acl-add web from-lport 5 tcp allow-stateless -- acl-add web to-lport 5 tcp allow-stateless"
+    ),
+    "QoS": "qos-add web from-lport 5 tcp dscp=10 -- qos-add web from-lport 5 ip4 dscp=12 rate=1000",
+    "two addresses of a router port": "add Logical_Router_Port r1-db networks '\"10.0.2.200/24\"'",
+}
+
+
+@pytest.mark.parametrize("kind", AGREEING)
+def test_flows_of_one_priority_that_send_a_packet_the_same_way_leave_the_answer_certain(net, kind):
+    type_in(net, AGREEING[kind])
+    assert statuses(net, "vm1 vm2 tcp/80") == {YES}
 
 
 def test_symmetric_replies_beside_a_load_balancer_leave_only_a_no_certain(net):
