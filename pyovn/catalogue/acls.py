@@ -2,54 +2,89 @@
 
 from __future__ import annotations
 
-import re
+from collections.abc import Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
 from pyovn.catalogue.fault import Kind
 from pyovn.catalogue.fix import Need, atom, nbctl
+from pyovn.logical.expression import And, Compare, Expression, Or
+from pyovn.logical.lexer import Token, spans
+from pyovn.logical.uses import match_uses, sets_in
 from pyovn.schemas import nb
-
-_COMPARED = r"\s*==\s*(@[\w.]+|\{[^}@]*@[^}]*\})"
-_SENDERS, _RECEIVERS = re.compile(rf"\binport{_COMPARED}"), re.compile(rf"\boutport{_COMPARED}")
-_GROUP = re.compile(r"@([\w.]+)")
-_MEMBER = re.compile(r'"(?:[^"\\]|\\.)*"|@[\w.]+')
-_OR = r"[\s)]*\|\|[\s(]*"
-_EITHER_PORT = re.compile(f"{_SENDERS.pattern}{_OR}{_RECEIVERS.pattern}|{_RECEIVERS.pattern}{_OR}{_SENDERS.pattern}")
-
-
-def _groups(comparison: re.Pattern[str], match: str) -> list[str]:
-    return _GROUP.findall(" ".join(comparison.findall(match)))
 
 
 def sender_groups(acl: nb.ACL) -> list[str]:
     """The port groups with which a `to-lport` ACL compares `inport`."""
-    return _groups(_SENDERS, acl.match) if acl.direction == "to-lport" else []
-
-
-def _only_senders(alternatives: re.Match[str]) -> str:
-    """`inport == @a || outport == @b` without its receivers, and without the senders that are also receivers."""
-    receivers = _groups(_RECEIVERS, alternatives[0])
-    return " || ".join(f"inport == @{group}" for group in _groups(_SENDERS, alternatives[0]) if group not in receivers)
+    if acl.direction != "to-lport" or "inport" not in acl.match:
+        return []
+    return match_uses(acl.match).sets("inport")
 
 
 def paired_groups(acl: nb.ACL) -> tuple[list[str], list[str]]:
     """The port groups of an ACL's senders, and of its receivers. `inport == @g || outport == @g`, as in LXD's default rule, has neither."""
-    match = _EITHER_PORT.sub(_only_senders, acl.match)
-    return _groups(_SENDERS, match), _groups(_RECEIVERS, match)
+    comparisons = list(_paired(match_uses(acl.match).conditions))
+    return _groups("inport", comparisons), _groups("outport", comparisons)
 
 
-def _by_address(comparison: re.Match[str]) -> str:
-    """A comparison of `inport` as an expression that has the addresses of its port groups instead."""
-    alternatives = []
-    for member in _MEMBER.findall(comparison[1]):
-        name = member.removeprefix("@")
-        alternatives.append(f"inport == {member}" if name == member else f"ip4.src == ${name}_ip4 || ip6.src == ${name}_ip6")
-    return f"({' || '.join(alternatives)})"
+def _groups(field: str, parts: Iterable[Expression]) -> list[str]:
+    return sets_in(each for each in parts if isinstance(each, Compare) and each.symbol.name == field)
+
+
+def _paired(parts: Iterable[Expression]) -> Iterator[Expression]:
+    """The comparisons in some expressions, except that `inport == @a || outport == @b` loses its receivers, and the senders that are
+    also receivers.
+    """
+    for part in parts:
+        if isinstance(part, Or) and _groups("inport", part.parts):
+            receivers = set(_groups("outport", part.parts))
+            others = [each for each in part.parts if not isinstance(each, Compare) or receivers.isdisjoint(sets_in([each]))]
+            yield from _paired(others)
+        elif isinstance(part, And | Or):
+            yield from _paired(part.parts)
+        else:
+            yield part
+
+
+def _by_address(match: str) -> str:
+    """A valid match, with the addresses of the port groups in each comparison of `inport`. The rest keeps the user's spelling."""
+    located = list(spans(match))
+    tokens = [token for token, _, _ in located]
+    # From the end, so that the positions of the earlier comparisons stay valid.
+    for at in reversed(range(len(tokens))):
+        if tokens[at].text != "inport":
+            continue
+        first, last = _comparison_around(tokens, at)
+        comparison = tokens[first : last + 1]
+        if not any(token.kind == "@" for token in comparison):
+            continue
+        alternatives = [_sent_by(token) for token in comparison if token.kind in ("@", "string")]
+        negation = "!" if any(token.kind == "!=" for token in comparison) else ""
+        _, start, _ = located[first]
+        _, _, end = located[last]
+        match = f"{match[:start]}{negation}({' || '.join(alternatives)}){match[end:]}"
+    return match
+
+
+def _comparison_around(tokens: list[Token], field: int) -> tuple[int, int]:
+    """The indexes of the first and the last token of a field's comparison."""
+    ends = ("&&", "||", "(", ")")
+    first = last = field
+    while first > 0 and tokens[first - 1].kind not in ends:
+        first -= 1
+    while last + 1 < len(tokens) and tokens[last + 1].kind not in ends:
+        last += 1
+    return first, last
+
+
+def _sent_by(member: Token) -> str:
+    if member.kind == "@":
+        return f"ip4.src == ${member.name}_ip4 || ip6.src == ${member.name}_ip6"
+    return f"inport == {member.text}"
 
 
 def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evidence:
     """The fault of an ACL whose `group` of senders has a member on another host than a receiver. `need` is the alternative for a cloud."""
     sentence = f"inport == @{group} in the to-lport ACL {acl.priority} matches only senders on the receiver's host"
-    by_address = _SENDERS.sub(_by_address, acl.match)
+    by_address = _by_address(acl.match)
     fix = nbctl("set", "ACL", acl.uuid, f"match={atom(by_address)}", advice="this relies on port security", need=need)
     return evidence_of(Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix)

@@ -6,6 +6,8 @@ import re
 from enum import Enum
 
 from pyovn.catalogue.hosts import Host, runs_controller
+from pyovn.logical.expression import Compare
+from pyovn.logical.uses import match_uses, sets_in
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, GlobalOptions
@@ -55,6 +57,11 @@ def has_upstream_northd(root: nb.NBGlobal) -> bool:
 
 def optional_groups(match: str) -> list[str]:
     """The port groups of a match, if it may select packets although one of them is empty. See `Difference.EMPTY_PORT_GROUP`."""
+    # Without these characters, a match has no alternatives.
     if "@" not in match or not ("||" in match or "{" in match or "!(" in match.replace(" ", "")):
         return []
-    return list(dict.fromkeys(name for sign, name in NAMED.findall(match) if sign == "@"))
+    uses = match_uses(match)
+    required = sets_in(each for each in uses.conditions if isinstance(each, Compare))
+    if set(required).issuperset(uses.port_groups):
+        return []
+    return list(uses.port_groups)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -10,12 +9,18 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.difference import TrafficChange
+from pyovn.diagnostics.policy.difference import ChangeKind, TrafficChange
 
 ALSO_RESTORES = "it also restores all other traffic that the logical network allows and the same fault stops"
 """Other traffic is compared without the hosts, so it shows no difference for a fault of a host or its physical network."""
-_OF_WORKING_TRAFFIC = ("lost", "only sometimes")
-_LOSSES = (*_OF_WORKING_TRAFFIC, "lost one way")
+_OF_WORKING_TRAFFIC = (ChangeKind.LOST, ChangeKind.ONLY_SOMETIMES)
+_LOSSES = (*_OF_WORKING_TRAFFIC, ChangeKind.LOST_ONE_WAY)
+_QUALIFIERS = {
+    ChangeKind.GAINED_ONE_WAY: "one way",
+    ChangeKind.LOST_ONE_WAY: "one way",
+    ChangeKind.GAINED_SOMETIMES: "sometimes",
+    ChangeKind.ONLY_SOMETIMES: "sometimes",
+}
 
 
 class SideEffects(NamedTuple):
@@ -31,7 +36,7 @@ def side_effects(network: ReadNetwork, changes: Iterable[TrafficChange], max_nam
     """Describe some changes of traffic, without the unusual packets that no longer arrive."""
     opens, closes, is_harmful = list[str](), list[str](), False
     for each in changes:
-        if each.change != "lost unusual":
+        if each.change is not ChangeKind.LOST_UNUSUAL:
             (closes if each.change in _LOSSES else opens).append(_line(network, each, max_names))
             is_harmful |= each.change in _OF_WORKING_TRAFFIC
     return SideEffects(tuple(opens), tuple(closes), is_harmful)
@@ -39,7 +44,9 @@ def side_effects(network: ReadNetwork, changes: Iterable[TrafficChange], max_nam
 
 def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
     line = change.line
-    details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change)]
+    details = [line.traffic]
+    if change.change in _QUALIFIERS:
+        details.append(_QUALIFIERS[change.change])
     if change.ipv6:
         details.append("IPv6")
     if line.how:
@@ -49,9 +56,8 @@ def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
 
 def _condition(network: ReadNetwork, line: TrafficLine) -> str:
     """Describe the unusual packets of a line."""
-    source = re.search(r"from ([0-9a-f]*[.:][0-9a-f.:]+)", line.how)
     has_outsiders = not {INTERNET.key, NEIGHBOR.key}.isdisjoint(line.senders)
     # A sender outside may own any address that no VM has.
-    if source is None or (has_outsiders and not owners(network, source[1])):
+    if not line.source or (has_outsiders and not owners(network, line.source)):
         return f"for unusual packets, such as {line.how}"
-    return f"if they forge a source address such as {source[1]}; port security prevents that{' for VMs' * has_outsiders}"
+    return f"if they forge a source address such as {line.source}; port security prevents that{' for VMs' * has_outsiders}"

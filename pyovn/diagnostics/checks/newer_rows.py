@@ -22,11 +22,11 @@ from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases
 from pyovn.diagnostics.reach.walk import Visits
+from pyovn.logical.uses import match_uses
 from pyovn.ovsdb.row import Table, column_type, tables_of
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
-_ADDRESS_SET = re.compile(r"\$([A-Za-z_][\w.]*)")
 _EVERYTHING = "1"
 
 
@@ -100,8 +100,8 @@ def _with_children(network: ReadNetwork, table: type[Table], uuid: str, outer: s
         match = _match_of(row) or outer
         if phrases := network.not_understood(row):
             found.append(NewerRow(row, phrases, match))
-        for name in _ADDRESS_SET.findall(getattr(row, "match", "")):
-            others = " && ".join(f"({part})" for part in conjuncts(match) if "$" not in part) or _EVERYTHING
+        for name in match_uses(getattr(row, "match", "")).address_sets:
+            others = " && ".join(f"({part})" for part in conjuncts(match) if not match_uses(part).address_sets) or _EVERYTHING
             for each in network.northbound.where(nb.AddressSet, "name", name, columns=""):
                 found += _with_children(network, nb.AddressSet, each.uuid, others)
         for child, uuids in _references(row):

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import Link, have_ipv6, redirected_vms
 from pyovn.diagnostics.doctor.system import Device
 from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.logical.actions.checks import CheckPktLarger
+from pyovn.logical.actions.dhcp import PutDhcpOptions, Setting
+from pyovn.logical.constants import Constant, format_constant
+from pyovn.logical.uses import action_uses, match_uses
 from pyovn.schemas import sb
 
 _EVERYWHERE = "0.0.0.0/0"
 _TAGGED_HEADER = 18
 """The most that `ovn-northd` adds to a `gateway_mtu` for the Ethernet header, in bytes."""
+
+Offer: TypeAlias = dict[str, list[Constant]]
+"""The numbers and addresses of each DHCP option."""
 
 
 class Guest(NamedTuple):
@@ -39,7 +45,7 @@ def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Gues
     plugged = (row for row in ports if row.logical_port in node.plugged)
     large = [(row, guest, is_own) for row in plugged for guest, is_own in [_by_device(node, row.logical_port)] if guest.mtu > above]
     asking = [row for row, _, is_own in large if not is_own]
-    offered = {port: int(mtu) for port, offer in _offers(node, asking).items() for mtu in re.findall(r"\bmtu = (\d+)", offer)}
+    offered = {port: mtu.value for port, offer in _offers(node, asking).items() for mtu in offer.get("mtu", ())}
     mtus = ((guest, offered.get(guest.port, guest.mtu)) for _, guest, _ in large)
     return [guest._replace(mtu=mtu, sure_mtu=mtu) for guest, mtu in mtus if mtu > above]
 
@@ -54,12 +60,21 @@ def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
     return Guest(port, mtu, 0, doubt=str(end or "")), False
 
 
-def _offers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, str]:
-    """The actions of the flow that answers DHCPv4, for each of these ports that has one."""
+def _offers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, Offer]:
+    """The DHCPv4 options for each of these ports that gets any."""
     names = {row.logical_port for row in ports}
-    flows = node.flows("ls_in_dhcp_options", "actions tags", {row.datapath for row in ports})
-    offers = (flow for flow in flows if "put_dhcp_opts(" in flow.actions)
-    return {port: flow.actions for flow in offers if (port := dict(flow.tags).get("in_out_port", "")) in names}
+    offers: dict[str, Offer] = {}
+    for flow in node.flows("ls_in_dhcp_options", "actions tags", {row.datapath for row in ports}):
+        port = dict(flow.tags).get("in_out_port", "")
+        if port not in names:
+            continue
+        for action in action_uses(flow.actions).of(PutDhcpOptions):
+            offers[port] = {each.option.name: _constants(each) for each in action.settings}
+    return offers
+
+
+def _constants(setting: Setting) -> list[Constant]:
+    return [value for value in setting.values if isinstance(value, Constant)]
 
 
 def tunneled_guests(node: Node, above: int) -> list[Guest]:
@@ -84,7 +99,7 @@ def _redirected(node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], fou
         inside, outside = entry.port.logical_port, gateway.port.logical_port
         reason = f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks redirect-type=bridged"
         guest = found[vm.logical_port]._replace(reason=reason, router_port=inside)
-        hops, own = _next_hops(offers.get(guest.port, "")), set(map(str, addresses_in(entry.port.mac)))
+        hops, own = _next_hops(offers.get(guest.port, {})), set(map(str, addresses_in(entry.port.mac)))
         if hops.get(_EVERYWHERE) in own:
             limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
             condition = f"path MTU discovery fails, because {port} has a gateway_mtu" * (limit < guest.mtu)
@@ -93,15 +108,19 @@ def _redirected(node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], fou
             yield guest._replace(sure_mtu=0, condition=f"{guest.port} reaches the outside through {inside}")
 
 
-def _next_hops(offer: str) -> dict[str, str]:
+def _next_hops(offer: Offer) -> dict[str, str]:
     """The next hop for each prefix of a DHCP offer."""
-    words = re.findall(r"[\d./]+", "".join(re.findall(r"\bclassless_static_route = \{(.*?)\}", offer)))
-    router = re.search(r"\brouter = \{? *([\d.]+)", offer)
-    return ({_EVERYWHERE: router[1]} if router else {}) | dict(zip(words[::2], words[1::2]))
+    routers = offer.get("router")
+    hops = {_EVERYWHERE: format_constant(routers[0])} if routers else {}
+    words = [format_constant(each) for each in offer.get("classless_static_route", ())]
+    return hops | dict(zip(words[::2], words[1::2]))
 
 
 def _gateway_mtus(node: Node, routers: set[str]) -> dict[str, int]:
     """The `gateway_mtu` of the routers' ports, or up to 4 bytes less. The southbound database has it only in the flows."""
-    texts = (f"{flow.match}: {flow.actions}" for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers))
-    found = (re.match(r'outport == "(.*?)": .*check_pkt_larger\((\d+)\)', text) for text in texts)
-    return {each[1]: int(each[2]) - _TAGGED_HEADER for each in found if each}
+    mtus = {}
+    for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers):
+        if port := match_uses(flow.match).only_port("outport"):
+            for check in action_uses(flow.actions).of(CheckPktLarger):
+                mtus[port] = check.length - _TAGGED_HEADER
+    return mtus

@@ -6,20 +6,18 @@ of ovn-controller in `logical/hosts.py` tell how they get there.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.reach.walk import RESIDENT
+from pyovn.logical.actions.fields import Load
 from pyovn.logical.hosts import gateway_between, is_bridged, needs_tunnel, share_zone
+from pyovn.logical.uses import action_uses, match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds, PortOptions
-
-_OUTPORT = re.compile(r'outport ==? "([^"]*)"')
 
 
 class Link(NamedTuple):
@@ -54,9 +52,20 @@ def _residents(node: Node, stage: Stage, datapaths: Collection[str]) -> dict[str
     """For each output port in a stage, the ports to whose hosts its flows are restricted, and whether such a flow is for IPv6."""
     found: dict[str, set[tuple[str, bool]]] = {}
     for flow in node.flows(stage.stage_name, "match actions external_ids", datapaths):
-        if FlowIds.stage_name(flow.external_ids) == stage.stage_name and (outport := _OUTPORT.search(flow.match + flow.actions)):
-            found.setdefault(outport[1], set()).update((name, "ip6" in flow.match) for name in RESIDENT.findall(flow.match))
+        if "is_chassis_resident" not in flow.match or FlowIds.stage_name(flow.external_ids) != stage.stage_name:
+            continue
+        match = match_uses(flow.match)
+        ipv6 = any(field.startswith("ip6") for field in match.fields)
+        if outport := _outport_of(flow):
+            found.setdefault(outport, set()).update((name, ipv6) for name in match.residents)
     return found
+
+
+def _outport_of(flow: sb.LogicalFlow) -> str:
+    """The output port that a flow matches, or else the first one that it chooses."""
+    loads = action_uses(flow.actions).anywhere(Load)
+    chosen = [str(load.value) for load in loads if load.target.symbol.name == "outport"]
+    return next(iter((*match_uses(flow.match).ports("outport"), *chosen)), "")
 
 
 def _floating(node: Node, links: list[Link]) -> dict[str, set[tuple[str, bool]]]:

@@ -15,6 +15,7 @@ from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.endpoints.shown import shown_datapath, shown_end
 from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
+from pyovn.diagnostics.explain.example import Example
 from pyovn.diagnostics.explain.outdated import outdated, unchecked_hosts, used_by
 from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.explain.result import Answer, Verdict
@@ -49,6 +50,8 @@ class TrafficLine(Value, frozen=True):
     """The microflow of an example packet, if the traffic arrives."""
     how: str = ""
     """The unusual properties of the example packet; empty if an ordinary sender would send it."""
+    source: str = ""
+    """The source address of the example packet, if that is one of its unusual properties."""
 
 
 class Part(Protocol):
@@ -57,8 +60,8 @@ class Part(Protocol):
     senders: dict[int, End]
     targets: dict[int, End]
 
-    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
-        """An example packet that arrives: both endpoints, its microflow, and its unusual properties."""
+    def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
+        """An example packet that arrives."""
 
 
 P = TypeVar("P", bound=Part)

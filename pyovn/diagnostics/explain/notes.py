@@ -24,6 +24,7 @@ from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.machines import is_on_internet, stated_ports
 from pyovn.diagnostics.outside.routers import external_gateways, stated_machines
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.logical.uses import action_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortOptions
@@ -150,7 +151,7 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
     """Notes on router ports whose `gateway_mtu` is below the VMs' MTU."""
     for leg in question.legs:
         for table in leg.tables:
-            if "check_pkt_larger" in table.actions:
+            if action_uses(table.actions).calls("check_pkt_larger"):
                 port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
                 row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
                 mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0

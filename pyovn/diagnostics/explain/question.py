@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from typing import Literal, TypeVar
@@ -15,11 +14,16 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET, End, guest_addresses, o
 from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.network.addresses import is_private, parse_address
+from pyovn.diagnostics.network.stages import is_refusal
 from pyovn.diagnostics.network.view import NORTHBOUND, ReadNetwork
 from pyovn.diagnostics.outside.machines import is_on_internet
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
+from pyovn.logical.actions.conntrack import CtNat
+from pyovn.logical.constants import Constant, Format, parse_constant
+from pyovn.logical.uses import action_uses, match_uses
+from pyovn.northd.registers import NEXT_HOP_IPV4, NEXT_HOP_IPV6
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import nb, vswitch
 
@@ -183,9 +187,35 @@ class Question(Value, frozen=True):
 
 def _fits(row: nb.NAT | nb.LogicalRouterPolicy | nb.LogicalRouterStaticRoute, table: TraceStep) -> bool:
     """Whether a flow could have been generated from this route, policy or NAT rule."""
+    match = match_uses(table.match)
     if isinstance(row, nb.LogicalRouterPolicy):
-        return bool(row.priority == table.priority and row.match in table.match)
+        return row.priority == table.priority and match.requires(row.match)
     if isinstance(row, nb.NAT):
-        return {row.external_ip, row.logical_ip} <= set(re.split(r"[ (),;=]", f"{table.match} {table.actions}"))
-    prefix, action = parse_address(row.ip_prefix), "drop;" if row.nexthop == "discard" else f"reg0 = {row.nexthop};"
-    return prefix is not None and table.match.endswith(f" {prefix}/{prefix.mask.bit_count()}") and action in table.actions
+        known = [*match.addresses, *_new_addresses(table.actions)]
+        return _is_among(row.external_ip, known) and _is_among(row.logical_ip, known)
+    if not _is_among(row.ip_prefix, match.addresses):
+        return False
+    if row.nexthop == "discard":
+        return is_refusal(table.actions)
+    hops = map(action_uses(table.actions).loaded, (NEXT_HOP_IPV4, NEXT_HOP_IPV6))
+    return _is_among(row.nexthop, [hop for hop in hops if isinstance(hop, Constant)])
+
+
+def _new_addresses(actions: str) -> list[Constant]:
+    """The addresses to which actions translate, with or without conntrack."""
+    uses = action_uses(actions)
+    tracked = [parse_constant(nat.address.strip("[]")) for nat in uses.of(CtNat) if nat.address]
+    stateless = map(uses.loaded, ("ip4.src", "ip4.dst", "ip6.src", "ip6.dst"))
+    return [*tracked, *(each for each in stateless if isinstance(each, Constant))]
+
+
+def _is_among(text: str, constants: list[Constant]) -> bool:
+    """Whether an address or prefix is one of some constants, however it is spelled."""
+    prefix = parse_address(text)
+    if prefix is None:
+        return False
+    for each in constants:
+        mask = (1 << each.width) - 1 if each.mask is None else each.mask
+        if (each.value, mask, each.format is Format.IPV6) == (prefix.ip & prefix.mask, prefix.mask, prefix.ipv6):
+            return True
+    return False

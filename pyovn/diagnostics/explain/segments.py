@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box, intersect, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases
 from pyovn.diagnostics.reach.walk import Step
+from pyovn.logical.uses import action_uses
 
 
 class Crossing(NamedTuple):
@@ -44,4 +45,6 @@ def _crossing(step: Step, entry: Segment, left: dict[Segment, list[Box]]) -> Ite
 
 def switch_outputs(journey: Journey) -> Iterator[Step]:
     """The steps at which packets leave a switch."""
-    return (each for each in journey.steps if not each.datapath.is_router and each.fields[OUTPORT] and "output;" in each.actions)
+    for step in journey.steps:
+        if not step.datapath.is_router and step.fields[OUTPORT] and action_uses(step.actions).calls("output"):
+            yield step

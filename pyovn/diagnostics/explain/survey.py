@@ -13,6 +13,7 @@ from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.endpoints.lookup import End, check_sender, is_one_vm, sending_port
 from pyovn.diagnostics.endpoints.translations import aliases, is_inside_address, node_ports
+from pyovn.diagnostics.explain.example import Example
 from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
@@ -151,7 +152,7 @@ class Reachability:
                 if there is not None and (text or there.kind not in OUTWARD):
                     yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
 
-    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+    def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
         """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
         packet = sender, target, probe.number, probe.source_port, probe.port
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
@@ -164,7 +165,7 @@ class Reachability:
                     "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
                     **probe.fields(ipv6=start.address.ipv6),
                 }  # fmt: skip
-                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()), ""
+                return Example(*self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()))
         return None
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.stages import ACL_EVAL, Drop, drop_reason, is_refusal, stage_named
+from pyovn.diagnostics.network.stages import ACL_EVAL, Drop, decides_to_drop, drop_reason, is_refusal, stage_named
 from pyovn.diagnostics.observe.event import Explanation, Sampled
+from pyovn.logical.uses import action_uses, match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
 from pyovn.northd.switch.acl import ABOVE_DEFAULTS
@@ -41,7 +41,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explan
         return _by_acl(passed)
     if reason is Drop.DISABLED_PORT:
         return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")
-    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and passed[-2].flow.actions.startswith(f"{PORT_SEC_DROP} = 1;"):
+    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and action_uses(passed[-2].flow.actions).sets(PORT_SEC_DROP):
         return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
     if reason is Drop.PORT_SECURITY and is_refusal(flow.actions):
         whose = (
@@ -60,7 +60,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explan
         return last.cause("policy", f"policy {flow.priority} of {last.place}")
     if reason is Drop.UNKNOWN_ADDRESS and is_refusal(flow.actions):
         return last.cause("unknown-address", f"no port of {last.place} has {packet.eth_dst}")
-    if "ip.ttl" in flow.match:
+    if "ip.ttl" in match_uses(flow.match).fields:
         return last.cause("ttl", f"its TTL expires at {last.place}")
     if is_refusal(flow.actions):
         return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
@@ -72,17 +72,14 @@ def _by_acl(passed: Sequence[TraceStep]) -> Explanation:
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
-    if (
-        not (is_refusal(flow.actions) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT)))
-        or deciding.stage not in ACL_EVAL
-    ):
-        if any(f"{bit} == 1" in last.flow.match for bit in (ACL_DROP, ACL_REJECT)):
+    if not decides_to_drop(flow.actions) or deciding.stage not in ACL_EVAL:
+        if any(match_uses(last.flow.match).requires(bit) for bit in (ACL_DROP, ACL_REJECT)):
             return last.cause("acl", f"a {direction} ACL of {last.place} that has since been changed or deleted")
         return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")
     if not 0 <= flow.priority - ABOVE_DEFAULTS <= MAX_ACL_PRIORITY:
         return deciding.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")
-    group = re.search(r"@([\w.]+)", flow.match)
-    whose = f"for port group {group[1]} on {last.place}" if group else f"of {last.place}"
+    groups = match_uses(flow.match).port_groups
+    whose = f"for port group {groups[0]} on {last.place}" if groups else f"of {last.place}"
     return deciding.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
 
 

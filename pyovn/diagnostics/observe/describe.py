@@ -16,6 +16,7 @@ from pyovn.diagnostics.observe.causes import TraceStep, cause_of
 from pyovn.diagnostics.observe.ends import Directory, name_of
 from pyovn.diagnostics.observe.event import Described, DescribeReply, DescribeRequest, End, Explanation, Sampled
 from pyovn.logical.tables import pipeline_of
+from pyovn.logical.uses import action_uses
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
 from pyovn.query import Engine
 from pyovn.schemas import sb
@@ -129,7 +130,7 @@ def is_chatter(packet: Sampled) -> bool:
 
 def _answers_too_big(last: TraceStep) -> bool:
     """Whether the logical flow answers an oversized packet with an ICMP error. Such a drop is reported when that error is sampled."""
-    return "frag_mtu" in last.flow.actions
+    return action_uses(last.flow.actions).calls("icmp4.frag_mtu", "icmp6.frag_mtu")
 
 
 def _is_logical(table: int) -> bool:

@@ -6,7 +6,6 @@ addresses that SNAT hides from it.
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
@@ -23,6 +22,7 @@ from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.routers import knows_all_routes, routed_to, routes_onto, stated_routers
 from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.logical.uses import match_uses
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -33,7 +33,6 @@ _COLUMNS: dict[type[Table], str] = {
     nb.LogicalRouterPolicy: "action",
     nb.LogicalRouterPort: "name networks",
 }
-_OUTPORT = re.compile(r'\s*outport *== *"([^"]*)"\s*')
 _UNROUTED = {ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6] for ipv6 in (False, True)}
 """The link-local and multicast addresses, keyed by whether they are IPv6."""
 
@@ -187,10 +186,10 @@ def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, Ran
         external = parse_address(row.external_ip)
         if row.type != "snat" or external is None or external.ipv6 != ipv6:
             continue
-        outport = _OUTPORT.fullmatch(row.match or "")
+        outport = match_uses(row.match or "").only_port("outport")
         if (row.match and not outport) or row.allowed_ext_ips or row.exempted_ext_ips:
             continue
-        named = [outport[1]] if outport else [port.name for port in _rows(network, nb.LogicalRouterPort, present(row.gateway_port))]
+        named = [outport] if outport else [port.name for port in _rows(network, nb.LogicalRouterPort, present(row.gateway_port))]
         # Of several distributed gateway ports, a rule belongs to the one in whose subnet its external address is.
         near = (network.port(name) for name, some in networks.items() if some.has(external.ip))
         named = named or [port.name for port in near if port and PortOptions.chassis_redirect_port in port.options]

@@ -115,7 +115,7 @@ def dependencies(after: Store, network: ReadNetwork, changes: Sequence[Change]) 
     for change in _by_name(changes):
         own = list(_of_columns(after, network, change))
         found += chain(own, _of_way_out(after, change), _of_health_checks(network, change), _of_offers(after, change))
-        may_unbind = any(each.ports and each.column in BINDING and each.sentence != _ANY_HOST for each in own)
+        may_unbind = any(each.ports and each.column in BINDING and not _frees_host(change.new, each.column) for each in own)
         if isinstance(old := change.old, nb.LogicalSwitchPort) and (may_unbind or network.port(old.name) is None):
             unbound.add(old.name)
     if unbound:
@@ -170,11 +170,7 @@ def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -
     if need == _GATEWAY:
         moved = moved_ports(after, network, change, key)
         return need if moved else _STANDBY, moved
-    if (
-        isinstance(row, nb.LogicalSwitchPort)
-        and key == "options:requested-chassis"
-        and not SwitchPortOptions.requested_chassis(row.options)
-    ):
+    if _frees_host(row, key):
         need = _ANY_HOST
     if (need == _UNEXAMINED and table != PORT) or _keeps_vms_connected(after, network, change, key):
         return need, set()
@@ -183,6 +179,13 @@ def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -
             port.name for port in after.rows(nb.LogicalSwitchPort).values() if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)
         }
     return need, {row.name} if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort) else set()
+
+
+def _frees_host(row: Any, key: str) -> bool:
+    """Whether the change of a key leaves a switch port without a requested host, so that any host may bind it."""
+    if key != "options:requested-chassis" or not isinstance(row, nb.LogicalSwitchPort):
+        return False
+    return not SwitchPortOptions.requested_chassis(row.options)
 
 
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:

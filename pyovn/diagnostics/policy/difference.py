@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator
+from enum import StrEnum
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
@@ -26,6 +26,8 @@ from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
 from pyovn.diagnostics.reach.flows import LogicalTable, tables_in
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, intersect, spread, subtract, subtract_similar, tidy
+from pyovn.logical.constants import format_number
+from pyovn.logical.uses import action_uses, match_uses
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
@@ -33,7 +35,6 @@ from pyovn.schemas.sb_settings import FlowIds
 AT_ONCE = 10
 """The number of target switches or addresses that are analyzed together in one batch."""
 BEYOND = frozenset([INTERNET, NEIGHBOR])
-_ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
 
 Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
 """One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for before and after
@@ -55,10 +56,29 @@ class FlowText(NamedTuple):
     """Whether the flow comes from a northbound row, rather than being a default flow."""
 
 
+class ChangeKind(StrEnum):
+    """The ways in which the outcome of traffic can change. The values appear in text and JSON."""
+
+    LOST = "lost"
+    GAINED = "gained"
+    GAINED_SOMETIMES = "gained sometimes"
+    ONLY_SOMETIMES = "only sometimes"
+    NOW_ALWAYS = "now always"
+    GAINED_ONE_WAY = "gained one way"
+    LOST_ONE_WAY = "lost one way"
+    LOST_UNUSUAL = "lost unusual"
+    GAINED_UNUSUAL = "gained unusual"
+
+    @property
+    def is_loss(self) -> bool:
+        """Whether the packets arrive only before the change."""
+        return self in (ChangeKind.LOST, ChangeKind.LOST_ONE_WAY, ChangeKind.LOST_UNUSUAL)
+
+
 class TrafficChange(Value, frozen=True):
     """Traffic whose outcome has changed."""
 
-    change: str
+    change: ChangeKind
     """`gained` or `lost`, which `one way` or `unusual` may follow; `gained sometimes`; `only sometimes`; or `now always`."""
     ipv6: bool
     """Whether the traffic is IPv6."""
@@ -131,7 +151,8 @@ class Comparison:
         self._servers = {End(each, each, None, (each,)) for each in servers}
         """External addresses that are compared as targets, besides those that stand for the internet."""
         self._touched = {datapath for side in flows for datapaths in side.values() for datapath in datapaths}
-        self._named = {plain_address(word) for side in flows for flow in side for word in _ADDRESS.findall(flow.match)}
+        addresses = {each for side in flows for flow in side for each in match_uses(flow.match).addresses}
+        self._named = {format_number(each.value, each.format) for each in addresses}
         """The addresses that appear in changed flows and address sets."""
         self._is_anywhere = False
         self._with_other_rows: set[str] = set()
@@ -218,7 +239,7 @@ class Comparison:
         for is_gained, side in enumerate(self._flows):
             for flow, datapaths in side.items():
                 for datapath in datapaths:
-                    if "put_dhcp" in flow.actions or "put_nd_ra_opts" in flow.actions:
+                    if action_uses(flow.actions).calls("put_dhcp_opts", "put_dhcpv6_opts", "put_nd_ra_opts"):
                         # The replies have the routes of VMs, and so affect packets that do not match the flow.
                         scope.add_datapath(datapath)
                     else:
@@ -305,13 +326,14 @@ class Comparison:
         for ipv6 in (False, True):
             parts = [(before, after) for family, before, after in self._parts if family == ipv6]
             for kind, by_part in _ordinary(parts).items():
-                is_loss = kind.startswith("lost")
+                is_loss = kind.is_loss
                 traffic += (
                     TrafficChange(kind, ipv6, line) for line in lines(self._networks[not is_loss], list(by_part), by_part.__getitem__)
                 )
                 reported[is_loss] += [box for boxes in by_part.values() for box in boxes]
             for (is_loss, landing), by_part in sorted(_moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])):
-                network, kind = self._networks[not is_loss], "lost" if is_loss else "gained"
+                network = self._networks[not is_loss]
+                kind = ChangeKind.LOST if is_loss else ChangeKind.GAINED
                 listed = lines(network, list(by_part), by_part.__getitem__)
                 behind += (TrafficChange(kind, ipv6, line, _receiver(network, landing)) for line in listed)
                 receiver = 1 << network.end_number(landing.name)
@@ -319,7 +341,8 @@ class Comparison:
         return (*traffic, *self._unusual(reported)), tuple(behind)
 
     def _unusual(self, reported: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
-        for is_loss, kind in ((True, "lost unusual"), (False, "gained unusual")):
+        for kind in (ChangeKind.LOST_UNUSUAL, ChangeKind.GAINED_UNUSUAL):
+            is_loss = kind.is_loss
             network = self._networks[not is_loss]
             found = list(only_in(self._arrivals[not is_loss], self._arrivals[is_loss], reported[is_loss], is_loss=is_loss))
             for ipv6 in (False, True):
@@ -361,22 +384,22 @@ def _virtual_ends(network: ReadNetwork) -> EndSet:
     return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))
 
 
-def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
+def _ordinary(parts: list[Pair]) -> dict[ChangeKind, dict[Reachability, list[Box]]]:
     lost = {before: subtract_similar(before.answered, after.answered) for before, after in parts}
     gained = {after: subtract_similar(after.answered, before.answered) for before, after in parts}
     # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all batches.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
     unreliable = {after: subtract_similar(subtract_similar(after.answered, after.reliable), before.at_risk) for before, after in parts}
     return {
-        "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
-        "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
-        "gained sometimes": {after: subtract(unreliable[after], before.answered) for before, after in parts},
-        "only sometimes": {after: intersect(unreliable[after], before.answered) for before, after in parts},
-        "now always": {
+        ChangeKind.LOST: {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
+        ChangeKind.GAINED: {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
+        ChangeKind.GAINED_SOMETIMES: {after: subtract(unreliable[after], before.answered) for before, after in parts},
+        ChangeKind.ONLY_SOMETIMES: {after: intersect(unreliable[after], before.answered) for before, after in parts},
+        ChangeKind.NOW_ALWAYS: {
             after: subtract_similar(subtract_similar(after.reliable, before.reliable), gained[after]) for before, after in parts
         },
-        "gained one way": {after: subtract_similar(after.one_way, before.arrives) for before, after in parts},
-        "lost one way": {before: subtract_similar(before.one_way, after.arrives) for before, after in parts},
+        ChangeKind.GAINED_ONE_WAY: {after: subtract_similar(after.one_way, before.arrives) for before, after in parts},
+        ChangeKind.LOST_ONE_WAY: {before: subtract_similar(before.one_way, after.arrives) for before, after in parts},
     }
 
 

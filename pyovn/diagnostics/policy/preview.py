@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -11,12 +10,13 @@ from pyovn.diagnostics.database.forks import OWN_OPTIONS, fork_of, marked_as_unp
 from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.endpoints.lookup import plain_address
-from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.addresses import addresses_in, text_of
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import Dependency, dependencies
 from pyovn.diagnostics.policy.port_flows import PortFlows
 from pyovn.diagnostics.policy.upstream import misread, own_flows, without_own_flows
+from pyovn.logical.uses import match_uses
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.contents import WITHOUT_PORTS
 from pyovn.northd.flow import Problem
@@ -32,7 +32,8 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import PortOptions
 
-_TARGETS = re.compile(r"(?:arp\.tpa|nd\.target) == (\{[^}]*\}|[^\s)]+)")
+_TARGETS = {"arp.tpa": False, "nd.target": True}
+"""The fields for the address that a request asks for, each with whether it is an IPv6 address."""
 _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with upstream's, the effect may differ"
 
 
@@ -216,8 +217,18 @@ class Preview:
 def _answered(row: Table | None) -> set[str]:
     """The addresses for which a southbound row makes OVN answer or divert ARP and ND requests."""
     if isinstance(row, sb.LogicalFlow):
-        return {plain_address(word) for text in _TARGETS.findall(row.match) for word in re.split("[{}, ]+", text)}
+        return set(_targets_in(row.match))
     return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS) else set()
+
+
+def _targets_in(match: str) -> Iterator[str]:
+    """The single addresses for whose ARP and ND requests a match asks."""
+    for field, ipv6 in _TARGETS.items():
+        if field not in match:
+            continue
+        for each in match_uses(match).equalities(field):
+            if isinstance(each.value, int) and each.mask == each.symbol.full:
+                yield text_of(each.value, ipv6=ipv6)
 
 
 def _announced(row: Table | None) -> set[tuple[int, str]]:

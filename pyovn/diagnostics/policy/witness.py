@@ -10,6 +10,7 @@ from pyovn.catalogue.evidence import Evidence
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.explain.depends import deciding_rows
+from pyovn.diagnostics.explain.example import Example
 from pyovn.diagnostics.explain.packet_trace import Leg, tables_passed
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import PacketKind, Question
@@ -62,6 +63,13 @@ class Witness(NamedTuple):
         return self.addresses[0] == self.arrival.attack.spoofers[self.point[SENDER]].member.address.ip
 
     @property
+    def unusual_source(self) -> str:
+        """The source address, unless it is one of a VM that sends the packet."""
+        sender = self.arrival.senders[self.point[SENDER]]
+        source = text_of(self.addresses[0], ipv6=self.arrival.packets.ipv6)
+        return source if source not in sender.addresses or sender == INTERNET else ""
+
+    @property
     def kind(self) -> PacketKind:
         """The packet's protocol and L4 ports."""
         protocol = self.fields[slot.NW_PROTO]
@@ -93,10 +101,10 @@ class Witness(NamedTuple):
 
     def oddities(self) -> Iterator[str]:
         """Describe how the packet differs from an ordinary packet to the target's own address."""
-        fields, ipv6, (source, destination), kind = self.fields, self.arrival.packets.ipv6, self.addresses, self.kind
-        sender, own = self.arrival.senders[self.point[SENDER]], self.arrival.attack.spoofers[self.point[SENDER]].member.address
-        if text_of(source, ipv6=ipv6) not in sender.addresses or sender == INTERNET:
-            yield f"from {text_of(source, ipv6=ipv6)}"
+        fields, ipv6, destination, kind = self.fields, self.arrival.packets.ipv6, self.addresses[1], self.kind
+        own = self.arrival.attack.spoofers[self.point[SENDER]].member.address
+        if self.unusual_source:
+            yield f"from {self.unusual_source}"
         if text_of(destination, ipv6=ipv6) not in self.arrival.target.addresses or self.arrival.target == INTERNET:
             yield f"to {text_of(destination, ipv6=ipv6)}"
         icmp, target, hop = (fields[slot.TP_SRC], fields[slot.TP_DST]), self.arrival.target.port, fields[slot.ETH_DST]
@@ -189,12 +197,13 @@ class Exposed:
         if others := box[PROTOCOL] & ~(_PORTED | 1 << icmp):
             yield *pair, others, NO_PORT, NO_PORT
 
-    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
-        """An example packet between two endpoints: the endpoints, its microflow, and its unusual properties."""
+    def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
+        """An example packet between two endpoints."""
         start, goal, theirs = self.senders[sender], self.targets[target], []
         for each in self._found:
             if each.target == goal:
                 elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)
                 theirs += [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))] if elements else []
         found = best_witness(theirs)
-        return start, goal, found.microflow(), f"{found.kind} {', '.join(found.oddities())}".strip()
+        how = f"{found.kind} {', '.join(found.oddities())}".strip()
+        return Example(start, goal, found.microflow(), how, found.unusual_source)

@@ -13,7 +13,7 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from pyovn.catalogue.hosts import runs_controller
-from pyovn.catalogue.upstream import NAMED, optional_groups, runs_upstream
+from pyovn.catalogue.upstream import optional_groups, runs_upstream
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import distributed_addresses
@@ -35,6 +35,7 @@ from pyovn.diagnostics.reach.physical import attachments, is_foreign
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged, new_visits
+from pyovn.logical.lexer import quote, respelled
 from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.row import replace as row_with
@@ -174,7 +175,7 @@ class ForgedWalk(SetWalk):
             doubtful = packets.copy(within(packets.fields[HOST], [(ANY_HOST, NO_HOST)], boxes)[0])
             doubtful.doubt = doubtful.doubt or MIXED_FLEET
             # In quotes, an empty group is the name of a port that does not exist.
-            match = NAMED.sub(lambda name: f'"{name[0]}"' if name[1] == "@" and name[2] in empty else name[0], flow.match)
+            match = respelled(flow.match, lambda token: quote(token.text) if token.kind == "@" and token.name in empty else token.text)
             if doubtful.boxes:
                 self._try(row_with(flow, match=match), doubtful, doubtful.boxes)
 

@@ -24,6 +24,7 @@ T = TypeVar("T", bound=Table)
 
 _OUTPUT = re.compile(r'outport = "([^"]*)"; output;')
 _UNICAST_MAC = re.compile(r"eth\.(?:src|dst) == \{?(\w[02468ace](?::\w\w){5})")
+"""These two only save time on a switch with thousands of ports: a flow that they miss is copied although no packet needs it."""
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
 _APPLIES = "applies_empty_port_groups"
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)

@@ -7,18 +7,18 @@ management system (CMS), because a CMS overrides one policy by another on purpos
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from itertools import product
 from typing import Any
 
 from pyovn.catalogue.acls import only_local_senders, paired_groups, sender_groups
 from pyovn.catalogue.fix import nbctl
-from pyovn.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
+from pyovn.catalogue.upstream import Difference, optional_groups, runs_upstream
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
+from pyovn.logical.uses import match_uses
 from pyovn.northd.flow import Problem
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
 from pyovn.northd.problems.hosts import all_hosts, bindings_with, problem_of
@@ -32,7 +32,6 @@ from pyovn.schemas.nb import ACL, AddressSet, LogicalSwitch, PortGroup
 
 MAX_PRIORITY = 32767
 MAX_NAMED = 3
-_ALL_OF_PORTS = re.compile(r"1|ip[46]?|(?:in|out)port *== *@[\w.]+")
 
 
 def _both_ways(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, str]]:
@@ -58,9 +57,9 @@ def _ports(db: Engine, name: str, switch: str) -> tuple[str, ...] | None:
 @query
 def _packets(db: Engine, match: str, switch: str) -> list[Box]:
     """The packets that a match selects on a switch; none if the match is invalid."""
-    named = [found.groups() for found in NAMED.finditer(match)]
-    sets = {name: found for sign, name in named if sign == "$" and (found := _addresses(db, name)) is not None}
-    groups = {name: _ports(db, name, switch) or () for sign, name in named if sign == "@"}
+    uses = match_uses(match)
+    sets = {name: found for name in uses.address_sets if (found := _addresses(db, name)) is not None}
+    groups = {name: _ports(db, name, switch) or () for name in uses.port_groups}
     try:
         return boxes_of(annotate(parse(match, Scope(sets, groups))))
     except (LogicalError, TooComplex):
@@ -87,7 +86,7 @@ def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
     """The earlier ACLs that together match all packets of the ACL `row` on a switch; None if some packets still reach `row`."""
     left, shadowing = _packets(db, row.match, switch), []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
-    rivals = [(each, _packets(db, each.match, switch if "@" in each.match else "")) for each in earlier]
+    rivals = [(each, _packets(db, each.match, switch if match_uses(each.match).port_groups else "")) for each in earlier]
     if has_gap(left, (box for _, boxes in rivals for box in boxes)):
         return None
     for rival, boxes in rivals:
@@ -178,7 +177,9 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 
 def _is_default_deny(row: ACL) -> bool:
     """Whether an ACL drops all IP traffic of its ports. It is meant to come last, whatever the other ACLs allow at present."""
-    return _verdict(row) == "drop" and all(_ALL_OF_PORTS.fullmatch(part.strip(" ()")) for part in row.match.split("&&"))
+    uses = match_uses(row.match)
+    selects_ports = uses.ports("inport") or uses.ports("outport") or uses.residents
+    return _verdict(row) == "drop" and uses.fields <= {"inport", "outport", "ip", "ip4", "ip6"} and not selects_ports
 
 
 def _problem(row: ACL, rivals: list[ACL]) -> Problem:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from enum import StrEnum
 from inspect import getdoc
 from types import NoneType, UnionType
 from typing import get_args, get_origin, get_type_hints
@@ -76,6 +77,8 @@ def _type_name(kind: object) -> str:
     if get_origin(kind) in (tuple, list):
         return f"list of {_type_name(get_args(kind)[0])}"
     assert isinstance(kind, type)
+    if isinstance(kind, type) and issubclass(kind, StrEnum):
+        return _OTHER_TYPES[str]
     return _NESTED.get(kind) or _OTHER_TYPES[kind]
 
 
