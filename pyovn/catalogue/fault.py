@@ -21,7 +21,7 @@ class Kind(Enum):
     TWO_OWNERS = "Two VMs, routers or floating IPs answer for one IP or MAC address on a physical network."
     DUPLICATE_ADDRESS = "Two ports of one switch have the same IP or MAC address."
     REQUESTED_CHASSIS = "A port's requested-chassis excludes the host that has its interface or its parent port."
-    MISSING_INTERFACE = "No interface has a port's name as its iface-id."
+    MISSING_INTERFACE = "No host has claimed a VM's port. Its interface may lack the port's name as its iface-id."
     INTERFACE_VERSION = "The iface-id-ver of an interface is not that of its port."
     REMOTE_PORT = "A port of another availability zone has no host."
     TRANSIT_GATEWAY = "A distributed router has no gateway chassis on a transit switch."

@@ -11,6 +11,7 @@ from pyovn.catalogue.fault import Kind
 from pyovn.catalogue.fix import Blank, Fix, Rebind, atom, command, nbctl
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import START_CONTROLLER, is_registered
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
@@ -69,18 +70,71 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
 
 
 def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
-    """The fault of a port that no interface names. `device` is a local interface that seems meant for it, but has another `iface_id`."""
-    wanted, ids = REQUESTED(port.options), dict[str, str]({InterfaceIds.iface_id: port.name})
+    """The fault of a port that no host has claimed. The databases do not show whether it has an interface. `device` is a local
+    interface that seems meant for it, but has another `iface_id`.
+    """
+    wanted = REQUESTED(port.options)
+    ids = _interface_ids(port)
+    if device:
+        predicate = f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}, and interface {device} has {iface_id or 'no iface-id'}"
+        return port.fault(Kind.MISSING_INTERFACE, predicate, "name", interface_fix(device, ids))
+    predicate = f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}"
+    if wanted:
+        predicate += "; if the VM runs on another host, requested-chassis is wrong"
+    host = wanted.partition(",")[0] or "its host"
+    fix = interface_fix(Blank("DEVICE"), ids).but(host=host, advice="if that is already set, run pyovn doctor there")
+    return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
+
+
+class Lagging(NamedTuple):
+    """A host that may be unable to claim ports."""
+
+    host: Host
+    is_cut_off: bool
+    """Whether it has no session with the southbound database. Otherwise it has only not applied the latest changes."""
+
+
+def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Evidence | None:
+    """The fault of a port that no host has claimed, if it may be on a host that is cut off or behind."""
+    wanted = REQUESTED(port.options)
+    possible = sorted(
+        (each for each in lagging if not wanted or is_registered(wanted.split(","), [each.host])), key=lambda each: each.host.title
+    )
+    if not possible:
+        return None
+    states = []
+    for is_cut_off, state in ((True, "no session with the southbound database"), (False, "not applied the latest changes")):
+        if names := [each.host.title for each in possible if each.is_cut_off is is_cut_off]:
+            states.append(f"{some_of(names)} {'has' if len(names) == 1 else 'have'} {state}")
+    predicate = f"{_unclaimed(port)}, and {' and '.join(states)}"
+    if not wanted:
+        predicate += f"; on any other host, its interface needs {_as_settings(_interface_ids(port))}"
+    fix = command("pyovn", "doctor", host=some_of([each.host.title for each in possible]))
+    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", fix)
+
+
+def not_compiled(port: Port) -> Evidence:
+    """The fault of a port that has no Port_Binding row."""
+    predicate = "is not in the southbound database, so no host can bind it; is ovn-northd running?"
+    return port.fault(Kind.UNCLAIMED_PORT, predicate, "name", command("pyovn", "doctor", host="the central node"))
+
+
+def _unclaimed(port: Port) -> str:
+    wanted = REQUESTED(port.options)
+    reason = f"its requested-chassis {wanted} has not claimed it" if wanted else "none has claimed it"
+    return f"is not bound to a host: {reason}"
+
+
+def _interface_ids(port: Port) -> dict[str, str]:
+    """The `external_ids` that the interface of a port needs."""
+    ids: dict[str, str] = {InterfaceIds.iface_id: port.name}
     if version := SwitchPortOptions.iface_id_ver(port.options):
         ids[InterfaceIds.iface_id_ver] = version
-    needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
-    predicate = f"is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
-    if device:
-        predicate += f"; interface {device} has {iface_id or 'no iface-id'}"
-    elif wanted:
-        predicate += "; if the VM runs on another host, requested-chassis is wrong"
-    fix = interface_fix(device or Blank("DEVICE"), ids).but(host="" if device else wanted.partition(",")[0] or "its host")
-    return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
+    return ids
+
+
+def _as_settings(ids: Mapping[str, str]) -> str:
+    return " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
 
 
 def stranded(port: Port, *, is_lost: bool = True) -> Evidence:

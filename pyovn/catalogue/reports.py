@@ -24,7 +24,9 @@ class Report(NamedTuple):
     text: str
     remedy: str
     subject: str
-    """`port:NAME` for a port that the host cannot bind, `network:NAME` for a physical network without its bridge, or else `host`."""
+    """`port:NAME` for a port that the host cannot bind, `network:NAME` for a physical network without its bridge, `uplink:PORT`
+    for a port whose physical network has no bridge, or else `host`.
+    """
 
 
 def encode(reports: Sequence[Report]) -> dict[str, str]:

@@ -131,6 +131,17 @@ class Contested(NamedTuple):
     chassis: str
 
 
+class Namesake(NamedTuple):
+    """Another machine that has lost an election for this host's chassis name. Keyed by `NAMESAKE`."""
+
+    chassis: str
+    machine: str
+    """Its hostname and its tunnel endpoints, as `HOSTNAME at IP,IP`."""
+
+
+NAMESAKE = "namesake"
+
+
 class IpsecMonitor(NamedTuple):
     """Whether ovs-monitor-ipsec, which encrypts tunnels, runs on this host."""
 

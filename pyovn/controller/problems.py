@@ -16,7 +16,7 @@ from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
-from pyovn.controller.facts import IPSEC_MONITOR, SWITCH, Contested, Expiring, IpsecMonitor, SwitchAway
+from pyovn.controller.facts import IPSEC_MONITOR, SWITCH, Contested, Expiring, IpsecMonitor, Namesake, SwitchAway
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
 from pyovn.controller.host.interfaces import interface_of, ofport, wanted_version
@@ -199,7 +199,7 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
         mapped = dict(bridge_mappings(db)).get(network)
         fact = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
         remedy = f"ovs-vsctl add-br {quote(mapped)}" if mapped else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:BRIDGE")
-        yield Problem("patch", level, fact, remedy)
+        yield Problem("patch", level, fact, remedy, f"uplink:{row.logical_port}")
 
 
 def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
@@ -248,6 +248,19 @@ def _of_claim(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("binding", logging.INFO, fact, _port_option(contested.port, "requested-chassis=CHASSIS"), f"port:{contested.port}")
 
 
+def _of_namesake(db: Engine, ref: str) -> Iterator[Problem]:
+    """Another machine with this host's chassis name, until it has registered its address under another name."""
+    other = db.get(Namesake, ref)
+    if other is None or other.chassis != chassis_name(db):
+        return
+    addresses = listed(other.machine.rpartition(" at ")[2])
+    encaps = filter(None, (db.get(sb.Encap, each) for each in db.every(sb.Encap)))
+    if not any(encap.ip in addresses and encap.chassis_name != other.chassis for encap in encaps):
+        fact = f"another machine has tried to use the chassis name {other.chassis}: {other.machine}"
+        advice = "on that machine, which claims no ports; if it is gone, restart ovn-controller on the first one"
+        yield Problem("chassis", logging.WARNING, fact, f"pyovn doctor  # {advice}")
+
+
 def _of_table(db: Engine, number: int) -> Iterator[Problem]:
     """Routing tables that several routers would write to."""
     if is_contested(db, number):
@@ -268,6 +281,7 @@ PROBLEMS = each(
     (some(sb.PortBinding, lambda row: row.type in KEYS), _of_port),
     (vswitch.Interface, _of_interface),
     (Contested, _of_claim),
+    (Namesake, _of_namesake),
     (sb.Chassis, _of_chassis),
     (sb.HAChassisGroup, _of_group),
     (PARTS, _of_table),

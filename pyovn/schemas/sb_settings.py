@@ -274,7 +274,9 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
     """For each line of `ovn-problems`, the command that fixes the problem."""
 
     ovn_subjects = Text("ovn-subjects", "lines", readers=("pyovn",), only_here=True)
-    """For each line of `ovn-problems`, its subject: `port:NAME`, `network:NAME` for a missing bridge, or `host`."""
+    """For each line of `ovn-problems`, its subject: `port:NAME`, `network:NAME` for a missing bridge, `uplink:PORT` for a port whose
+    physical network has no bridge, or `host`.
+    """
 
     ovn_tunnels_down = Text("ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
     """The chassis to which this host's tunnels are down according to BFD, for `pyovn why`."""

@@ -48,6 +48,8 @@ class Direct:
             return database.schema.to_json()
         if method == "monitor":
             return {}
+        if method == "list_watched":
+            raise ServerError("unknown method")
         result = transact_json(database, params[1:])
         if result is None:
             raise ServerError({"error": "timed out"})

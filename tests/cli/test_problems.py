@@ -115,8 +115,9 @@ def test_problems_reports_an_unbound_port_only_with_the_matching_southbound_data
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")
     found = made.bench.run("ovn-nbctl", "problems")
-    fact = "Logical_Switch_Port vm4: the port is not bound to a host: no interface has external_ids:iface-id=vm4"
-    assert found.out.splitlines() == [fact, "    ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host"]
+    fact = "Logical_Switch_Port vm4: the port is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm4"
+    fix = "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; if that is already set, run pyovn doctor there"
+    assert found.out.splitlines() == [fact, f"    {fix}"]
     # A southbound database with another mac_prefix belongs to another network, so it is ignored.
     made.bench.run("ovn-sbctl", "set", "SB_Global", ".", "options:mac_prefix=0a:bc:de")
     assert made.bench.run("ovn-nbctl", "problems").out == ""

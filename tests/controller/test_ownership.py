@@ -4,7 +4,8 @@ over.
 
 import pytest
 
-from pyovn.controller.host.ownership import ELECTION_S, VACANCY_S
+from pyovn.catalogue.reports import decode
+from pyovn.controller.host.ownership import ELECTION_S, KEY_PREFIX, VACANCY_S
 from pyovn.controller.registration import chassis_status
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update
 from pyovn.schemas import sb, vswitch
@@ -32,7 +33,11 @@ def is_bound(host):
 
 
 def keys(host):
-    return [key for row in host.sb.rows(sb.ChassisPrivate).values() for key in row.external_ids]
+    return [key for row in host.sb.rows(sb.ChassisPrivate).values() for key in row.external_ids if key.startswith(KEY_PREFIX)]
+
+
+def reports(host):
+    return [report.text for row in host.sb.rows(sb.ChassisPrivate).values() for report in decode(row.external_ids)]
 
 
 @pytest.fixture
@@ -73,6 +78,16 @@ def test_second_host_with_the_same_chassis_name_stops_and_reports_the_conflict(f
     second.agent.leave()
     run(1, second)
     assert second.agent.left and is_bound(first) and status(first) == "ready"
+
+
+def test_first_host_reports_the_second_until_that_has_its_own_name(first):
+    second = twin_of(first, SECOND)
+    run(2 * ELECTION_S, second, first)
+    assert reports(first) == [f"another machine has tried to use the chassis name hv1: host.example at {SECOND}"]
+    settings = {"system-id": "hv2", "ovn-encap-type": "geneve", "ovn-encap-ip": SECOND}
+    second.configure(Update(vswitch.OpenvSwitch, [], {"external_ids": settings}))
+    run(2, second, first)
+    assert reports(first) == []
 
 
 def test_second_host_takes_over_a_chassis_name_if_the_first_does_not_answer_the_election(first):

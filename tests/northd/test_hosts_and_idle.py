@@ -30,7 +30,7 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
         ("ovn-nbctl ha-chassis-group-add g -- ha-chassis-group-add-chassis g far 1", "HA_Chassis_Group g", 'chassis "far" does not exist'),
         ("ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=far", "Logical_Switch_Port vm1", 'chassis "far" does not exist'),
         ("ovn-nbctl lsp-set-options ln network_name=physnt", "Logical_Switch_Port ln", "did you mean physnet?"),
-        ("ovn-nbctl lsp-add web vm4", "Logical_Switch_Port vm4", "no interface has external_ids:iface-id=vm4"),
+        ("ovn-nbctl lsp-add web vm4", "Logical_Switch_Port vm4", "its interface needs external_ids:iface-id=vm4"),
         ("ovn-nbctl lsp-set-enabled vm1 disabled", "Logical_Switch_Port vm1", "is disabled, although its VM is attached to a host"),
         ("ovn-nbctl dhcp-options-create 10.0.1.0/24", "DHCP_Options 10.0.1.0/24", "no port uses these options"),
         ("ovn-nbctl lb-add lb0 10.0.1.99 10.0.1.10", "Load_Balancer lb0", "is not attached to a switch or router"),
@@ -60,7 +60,7 @@ def test_port_whose_host_has_left_is_not_blamed_on_its_interface():
     fact, remedy = found(commands)["Logical_Switch_Port vm1"]
     assert "the ovn-controller there has been stopped" in fact and remedy == "ovn-ctl start_controller  # on its host"
     fact, _ = found(f"{commands}\novn-nbctl lsp-set-options vm1 requested-chassis=hv1")["Logical_Switch_Port vm1"]
-    assert "no interface on its requested-chassis hv1" in fact
+    assert "its requested-chassis hv1 has not claimed it" in fact
 
 
 @pytest.mark.parametrize(

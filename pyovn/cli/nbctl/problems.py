@@ -13,6 +13,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
+    from pyovn.cli.client import Client
     from pyovn.cli.ctl.rows import Rows
     from pyovn.northd.flow import Problem
     from pyovn.ovsdb.change import Change
@@ -44,7 +45,7 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
 
     rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
     prefix = next((row.new.options.get("mac_prefix") for row in rows if isinstance(row.new, northbound.NBGlobal)), None)
-    hosts = southbound_rows(nb, prefix, HOSTS)
+    hosts = southbound_rows(nb, prefix, HOSTS, with_silent_hosts=True)
     found = [*_of_this_host(nb), *examined(rows, hosts, nb.notes, is_for_people=not json)]
     errors = sum(each.severity == ERROR for each in found)
     if fail_on_error and errors:
@@ -217,9 +218,9 @@ def _lines(finding: Finding) -> str:
     return "".join(f"{printable(line)}\n" for line in lines)
 
 
-def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
+def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str], *, with_silent_hosts: bool = False) -> list[Change]:
     """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another northbound database.
-    Raises `CommandError` instead if `--sb` names the database of another network.
+    Raises `CommandError` instead if `--sb` names the database of another network. `with_silent_hosts` adds the `SilentHost`s.
     """
     from pyovn.cli.copies import selected, whole_tables
     from pyovn.cli.why.servers import fetch_through
@@ -238,6 +239,7 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
         if NAMED_SOUTHBOUND in nb.env:
             require_one_network(fetch_through(nb.client, nb.schema.name), fetch_through(client, sb.SCHEMA))
         by_table = selected(client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)])
+        silent = _silent_hosts(client) if with_silent_hosts else []
     except (Unreachable, ServerError):
         return []
     except Unclear as error:
@@ -248,4 +250,18 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
     if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
     rows = [row for row in by_table if row.table.__table__ in tables]
-    return rows and rows + [row for row in by_table if row.table is Origin]
+    return rows and rows + [row for row in by_table if row.table is Origin] + silent
+
+
+def _silent_hosts(southbound: Client) -> list[Change]:
+    """The insertion of a `SilentHost` for each chassis that is known to have no session."""
+    from pyovn.cli.why.servers import fetch_through
+    from pyovn.diagnostics.network.liveness import silent
+    from pyovn.diagnostics.network.view import ReadNetwork
+    from pyovn.northd.problems.hosts import SilentHost
+    from pyovn.ovsdb.change import Change
+    from pyovn.ovsdb.row import Ref
+    from pyovn.schemas import sb
+
+    fetch = fetch_through(southbound, sb.SCHEMA)
+    return [Change(SilentHost, Ref(name), None, SilentHost(Ref(name), name=name)) for name in sorted(silent(ReadNetwork(fetch, fetch)))]

@@ -10,6 +10,7 @@ sees a better rank loses. An instance that has not lost after `ELECTION_S` wins,
 - The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
 - If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new election ends the
   conflict.
+- The winner reports the latest loser as one of its problems, because nothing else in the databases shows that machine.
 - Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
 
@@ -19,7 +20,7 @@ import logging
 from collections import Counter
 from typing import NamedTuple
 
-from pyovn.controller.facts import process
+from pyovn.controller.facts import NAMESAKE, Fact, Namesake, process
 from pyovn.controller.host.chassis import hostname
 from pyovn.controller.host.settings import chassis_name, encap_ips
 from pyovn.core.machine import NEVER
@@ -176,7 +177,8 @@ class Ownership:
         if now < self._ends:
             return
         for key in sorted(rows.candidates.keys() - {self._key}):
-            log.warning("another machine has tried to use the chassis name %s: %s", self._name, rows.candidates[key].partition(" ")[2])
+            loser = Namesake(self._name or "", rows.candidates[key].partition(" ")[2])
+            self._db.feed([Fact(Namesake, NAMESAKE, self._db.get(Namesake, NAMESAKE), loser)])
         if not self._is_holder:
             log.info("taking over the chassis %s from %s, which does not answer", self._name, rows.machine)
             self._leftover = rows.machine

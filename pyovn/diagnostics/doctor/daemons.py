@@ -10,10 +10,12 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
-from pyovn.catalogue.fix import Blank, with_blanks
+from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.core.listing import counted
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
+from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_options
+from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
 from pyovn.diagnostics.network.words import command, vsctl
 from pyovn.schemas import sb, vswitch
@@ -56,20 +58,20 @@ def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> i
 def switch_daemons(node: Node) -> Iterator[Finding]:
     """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := failure_of(lambda: node.settings):
-        yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl restart")
+        yield Finding("the switch's ovsdb-server does not answer", reason, restart_switch())
     if reason := failure_of(lambda: node.switch_version):
-        yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
+        yield Finding("ovs-vswitchd does not answer", reason, restart_switch())
         return
     if node.is_restart_unfinished:
         problem = "a restart of the switch has been interrupted, unless ovs-ctl is still running; ovn-controller waits for its end"
-        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", "ovs-ctl start")
+        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", command("ovs-ctl", "start"))
     elif any(SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")):
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
         yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
     counter = partial(node.counter, SWITCH)
     if wanted := _missed_number(node, SWITCH, lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
-        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, "ovs-ctl restart")
+        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, restart_switch())
 
 
 def controller(node: Node) -> Iterator[Finding]:
@@ -96,7 +98,7 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
     try:
         status = node.settled(lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S)
     except CannotCheck as error:
-        yield Finding("ovn-controller does not answer", str(error), "ovn-ctl restart_controller")
+        yield Finding("ovn-controller does not answer", str(error), restart("controller"))
         return
     if node.system.ask("ovn-controller", "debug/status").strip() == "paused":
         yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
@@ -111,20 +113,21 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
     elif finding := _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
-        yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
+        yield Symptom("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
         yield from _refused_rows(node, "ovn-controller")
         if not node.locks_out_controller:
-            yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+            yield from _late_hosts(node, [HostIds.system_id(node.settings)], restart("controller"))
 
 
 def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
     """The cause and the fix, if a connection with these TLS files has failed because of a key or certificate."""
     key, own, authority = (files.get(option, Blank("FILE")) for option in TLS_OPTIONS)
-    replace = command("cp", Blank("NEW_CERTIFICATE"), own) + " && ovn-ctl restart_controller"
+    replace = command("cp", Blank("NEW_CERTIFICATE"), own) + " && "
     # OpenSSL finds no certificate for a key of another algorithm.
     if re.search("key (values|type) mismatch|no certificate assigned", failure):
-        return f"the key {key} does not match the certificate {own}", f"{replace}  # one for that key; or restore the right key"
+        fix = replace + restart("controller", advice="one for that key; or restore the right key")
+        return f"the key {key} does not match the certificate {own}", fix
     if "must be configured to use SSL" in failure:
         return "it lacks TLS files", with_blanks("ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE")
     if failure.startswith(UNUSABLE_TLS_FILES):
@@ -133,13 +136,12 @@ def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None
     if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
         return f"the server's certificate or the CA in {authority} is not valid now", "date  # if that is right, renew the certificate"
     if "certificate verify failed" in failure:
-        fix = with_blanks(
-            f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ovn-ctl restart_controller  # if the server is the right one",
-            "SERVER_CA_CERTIFICATE",
-        )
+        append = with_blanks(f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ", "SERVER_CA_CERTIFICATE")
+        fix = append + restart("controller", advice="if the server is the right one")
         return f"the CA file {authority} does not cover the server's certificate", fix
     if re.search(r"\balert\b.*(certificate|unknown ca|decrypt error|access denied)", failure):
-        return f"the server refuses the certificate {own}", f"{replace}  # from a CA that the server trusts; also check the clocks"
+        fix = replace + restart("controller", advice="from a CA that the server trusts; also check the clocks")
+        return f"the server refuses the certificate {own}", fix
     return None
 
 
@@ -176,8 +178,8 @@ def _wrong_certificate(node: Node) -> Finding | None:
         given = next(iter(re.findall(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)), "")
         if given != name and (_logs_refusal(node, given) or (_has_role(node, remotes) and _is_stuck(node))):
             problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
-            fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && ovn-ctl restart_controller"
-            fix += f"  # with the common name {name}; or restore the system-id, if that has changed"
+            advice = f"with the common name {name}; or restore the system-id, if that has changed"
+            fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && " + restart("controller", advice=advice)
             return Finding(problem, f"{path} has the common name `{given}`, and RBAC requires the system-id", fix)
     return None
 
@@ -195,7 +197,7 @@ def _has_role(node: Node, remotes: str) -> bool:
 
 def _is_stuck(node: Node) -> bool:
     """Whether the host is unregistered or behind. A role alone proves nothing, because the host may use a relay on the same port."""
-    return node.is_unregistered or any(_late_hosts(node, [HostIds.system_id(node.settings)]))
+    return node.is_unregistered or any(_late_hosts(node, [HostIds.system_id(node.settings)], restart("controller")))
 
 
 def _registration_failure(node: Node) -> str:
@@ -212,7 +214,7 @@ def all_controllers(node: Node) -> Iterator[Finding]:
     """Check that every other host has reported the current `nb_cfg`. The reason for a delay shows only on that host."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     others = [row.name for row in node.all_chassis if row.name != own and "is-remote" not in row.other_config]
-    return _late_hosts(node, others, "pyovn doctor")
+    return _late_hosts(node, others, command("pyovn", "doctor"))
 
 
 def _progress(node: Node, names: list[str]) -> dict[str, int]:
@@ -225,7 +227,7 @@ def are_all_behind(node: Node, names: list[str]) -> bool:
     return reports and bool(_missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf)))
 
 
-def _late_hosts(node: Node, names: list[str], fix: str = "ovn-ctl restart_controller") -> Iterator[Finding]:
+def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
     progress = partial(_progress, node, names)
 
     def ahead() -> list[str]:
@@ -245,22 +247,22 @@ def _late_hosts(node: Node, names: list[str], fix: str = "ovn-ctl restart_contro
                 yield _not_applied(node.titles(late), "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix)
 
 
-def _not_applied(hosts: str, comparison: str, fix: str) -> Finding:
+def _not_applied(hosts: str, comparison: str, fix: Fix) -> Finding:
     problem = f"ovn-controller on {hosts} has not applied the latest changes"
-    return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"{fix}  # on {hosts}")
+    return Symptom(problem, f"its Chassis_Private.nb_cfg is {comparison}", fix.but(host=hosts))
 
 
 def central_daemons(node: Node) -> Iterator[Finding]:
     """Check both databases and `ovn-northd`."""
     for database, short in ((NORTHBOUND, "nb"), (SOUTHBOUND, "sb")):
         if reason := failure_of(partial(node.counter, database, "nb_cfg")):
-            yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
+            yield Finding(f"the database {database} does not answer", reason, restart(f"{short}_ovsdb"))
     counter = partial(node.counter, NORTHBOUND)
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
     elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
-        yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
+        yield Finding("ovn-northd has not compiled the latest changes", evidence, restart("northd"))
     if node.relies_on_other_northd:
         evidence = "this machine is a cluster member, and has no pid file of ovn-northd"
         yield Note("no ovn-northd runs here, so another machine must run one", evidence, "ovn-appctl -t ovn-northd status  # on the others")
@@ -279,10 +281,8 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         seconds = RECOVERY_S if cluster else SETTLING_S
         if not (cluster and cluster.fault) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
             evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
-            fix = with_blanks(
-                f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members",
-                "REMOTES",
-            )
+            option = f"--ovn-northd-{short}-db=" + Blank("REMOTES")
+            fix = with_its_options("restart_northd", option, advice="for a cluster, list all members")
             problem = f"ovn-northd is not connected to the {name} database"
             yield _older_cluster(node, "ovn-northd", short, problem) or Finding(problem, evidence, fix)
 
@@ -295,7 +295,7 @@ def local_northd(node: Node) -> Finding | None:
         if node.relies_on_other_northd:
             return None
         problem = "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
-        return Finding(problem, str(error), "ovn-ctl restart_northd" if isinstance(error, NoAnswer) else "ovn-ctl start_northd")
+        return Finding(problem, str(error), restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd"))
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
 
 

@@ -12,6 +12,7 @@ from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, floating_ips, routed_switches
+from pyovn.diagnostics.doctor.services import restart
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
@@ -199,7 +200,7 @@ def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
         is_provider = bridge != node.integration_bridge
         if "flow_count=0" in output.split() and (is_provider or (node.plugged and not node.locks_out_controller)):
             add_flow = command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
-            fix = add_flow if is_provider else "ovn-ctl restart_controller"
+            fix = add_flow if is_provider else restart("controller")
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
         elif with_comparison and not is_provider:
             yield from _different_flows(node, bridge)

@@ -20,6 +20,8 @@ from pyovn.catalogue.ports import (
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.known import is_left_plugged
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.services import restart
+from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.words import command, nearest, vsctl
@@ -184,4 +186,4 @@ def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> F
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")
     if node.locks_out_controller:
         raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
-    return Finding(f"{port} is not bound", f"{device} names it, but its port binding has no chassis", "ovn-ctl restart_controller")
+    return Symptom(f"{port} is not bound", f"{device} names it, but its port binding has no chassis", restart("controller"))

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pyovn.catalogue.fix import Blank, with_blanks
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.services import with_its_options
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, failure_of
 from pyovn.diagnostics.network.words import command
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, Member
@@ -24,7 +25,7 @@ def clusters(node: Node) -> Iterator[Finding]:
             yield _second_cluster(node, database, status, other)
         elif status.fault == "failed":
             problem = f"this machine's server of {database} has failed, and does not recover by itself"
-            fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options, after you have fixed the cause, such as a full disk"
+            fix: str = with_its_options(f"restart_{_SHORT[database]}_ovsdb", advice="first fix the cause, such as a full disk")
             yield Finding(problem, "its cluster/status is `failed`, and its log has the reason", fix)
         elif status.fault:
             problem = f"this machine's server of {database} is not connected to its cluster"
@@ -57,13 +58,13 @@ def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str
 def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Finding:
     short, file = _SHORT[database], node.database_file(database)
     steps = (f"ovn-ctl stop_{short}_ovsdb", command("mv", file, f"{file}.second-cluster"))
+    option = f"--db-{short}-cluster-remote-addr=" + Blank("IP")
+    advice = f"IP is the address of a member, after `cluster/kick {database} {status.address}` there; "
+    advice += f"if cluster {other} is obsolete, stop it instead"
     return Finding(
         f"this machine's server of {database} has formed a second cluster, at the address of a member of another one",
         f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to {status.address}",
-        f"{' && '.join(steps)} && ovn-ctl start_{short}_ovsdb --db-{short}-cluster-remote-addr="
-        + Blank("IP")
-        + "  # with its other options and the "
-        f"address of a member, after `cluster/kick {database} {status.address}` there; if cluster {other} is obsolete, stop it instead",
+        " && ".join(steps) + " && " + with_its_options(f"start_{short}_ovsdb", option, advice=advice),
     )
 
 
@@ -117,7 +118,7 @@ def replication(node: Node) -> Iterator[Finding]:
         yield Finding("the relay does not answer", reason, "ovn-ctl restart_sb_relay_ovsdb  # with its options")
     for database, server in node.expected_servers.items():
         if node.is_backup and (reason := failure_of(partial(node.system.ask, server, "version"))):
-            fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options"
+            fix: str = with_its_options(f"restart_{_SHORT[database]}_ovsdb")
             yield Finding(f"the backup server of {database} does not answer", reason, fix)
     advice = "if the address is wrong; else check that server and the network"
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):

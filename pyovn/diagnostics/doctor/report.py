@@ -13,6 +13,7 @@ from pyovn.diagnostics.doctor.mac_tables import mac_tables
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.owners import with_owners_fix
 from pyovn.diagnostics.doctor.services import with_own_service
+from pyovn.diagnostics.doctor.symptoms import are_only_symptoms
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
 Test = Callable[[Node], Iterator[Finding]]
@@ -98,7 +99,7 @@ class Result(NamedTuple):
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound
-    database, nor a cluster member, backup server, relay or `ovn-ic`.
+    database, nor a cluster member, backup server, relay or `ovn-ic`. The checks that have found only symptoms come last.
     """
     roles = _roles(node, probe=probe)
     if Role.HOST_OR_CENTRAL in roles:
@@ -109,7 +110,7 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
         later = node.afresh()
         for name in doubted:
             results[name] = _lasting(results[name], result_of(name, CHECKS[name].test, later))
-    return list(results.values())
+    return sorted(results.values(), key=lambda result: are_only_symptoms(result.findings))
 
 
 def _roles(node: Node, *, probe: bool) -> set[Role]:

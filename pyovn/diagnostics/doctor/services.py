@@ -2,30 +2,60 @@
 
 from __future__ import annotations
 
-import re
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import Blank, Fix, Need, Word, command, joined
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import Finding
 
-_START = re.compile(r"\b(?:ovn-ctl (?:re)?start_(controller|northd|nb_ovsdb|sb_ovsdb)|ovs-ctl (?:re)?start)(?![\w-])((?: --\S+)*)")
-"""Matches a command that starts a daemon, and its options."""
 _SWITCH = "switch"
+_VERBS = ("start", "restart")
+_DAEMONS = {("ovs-ctl", verb): _SWITCH for verb in _VERBS} | {
+    ("ovn-ctl", f"{verb}_{daemon}"): daemon for verb in _VERBS for daemon in ("controller", "northd", "nb_ovsdb", "sb_ovsdb")
+}
+"""The daemon that each program and subcommand starts."""
+
+
+class _KeepOptions(Need, frozen=True):
+    """Start a daemon with the options that it had. A service does that by itself."""
+
+    advice: str
+    """The rest of the command's comment."""
+
+
+def restart(daemon: str, **settings: str) -> Fix:
+    """The command that restarts `controller`, `northd`, `nb_ovsdb` or `sb_ovsdb`."""
+    return command("ovn-ctl", f"restart_{daemon}", **settings)
+
+
+def restart_switch() -> Fix:
+    return command("ovs-ctl", "restart")
+
+
+def with_its_options(subcommand: str, *options: str, advice: str = "") -> Fix:
+    """A command of `ovn-ctl` to which the user must add the daemon's present options."""
+    reminder = "with its other options" if options else "with its options"
+    comment = f"{reminder}; {advice}" if advice else reminder
+    return command("ovn-ctl", subcommand, *options, advice=comment, need=_KeepOptions(advice))
 
 
 class Installation(NamedTuple):
     title: str
     marks: tuple[str, ...]
     """The files or directories of which a machine with this installation has at least one."""
-    restarts: dict[str, str]
+    restarts: dict[str, Fix]
     """The command that restarts each daemon."""
 
 
-def _kolla(*containers: str) -> str:
-    return " ".join(("systemctl restart", *(f"kolla-{name}-container" for name in containers)))
+def _kolla(*containers: str) -> Fix:
+    return command("systemctl", "restart", *(f"kolla-{name}-container" for name in containers))
 
 
-_DELETE_POD = "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"
+def _snap(service: str) -> Fix:
+    return command("snap", "restart", f"microovn.{service}")
+
+
+_DELETE_POD = command("kubectl", "delete", "pod", "-n", Blank("OVN_NAMESPACE"), Blank("OVNKUBE_POD_OF_THE_NODE"))
 INSTALLATIONS = (
     Installation(
         "Kolla-Ansible",
@@ -39,9 +69,9 @@ INSTALLATIONS = (
         "MicroOVN",
         ("/var/snap/microovn/common/run",),
         {
-            "controller": "snap restart microovn.chassis", "northd": "snap restart microovn.ovn-northd",
-            "nb_ovsdb": "snap restart microovn.ovn-ovsdb-server-nb", "sb_ovsdb": "snap restart microovn.ovn-ovsdb-server-sb",
-            _SWITCH: "snap restart microovn.switch",
+            "controller": _snap("chassis"), "northd": _snap("ovn-northd"),
+            "nb_ovsdb": _snap("ovn-ovsdb-server-nb"), "sb_ovsdb": _snap("ovn-ovsdb-server-sb"),
+            _SWITCH: _snap("switch"),
         },
     ),
     Installation(
@@ -54,13 +84,29 @@ INSTALLATIONS = (
 
 def with_own_service(node: Node, finding: Finding) -> Finding:
     """The finding, with the installation's command instead of one that starts a daemon by `ovn-ctl` or `ovs-ctl`."""
-    if (start := _START.search(finding.fix)) is None:
+    steps = finding.fix.parts if type(finding.fix) is Word else (finding.fix,)
+    if not any(map(_daemon_of, steps)):
         return finding
     installation = next((each for each in INSTALLATIONS if any(map(node.system.exists, each.marks))), None)
-    if installation is None or not (restart := installation.restarts.get(start[1] or _SWITCH)):
+    if installation is None:
         return finding
-    line, _, comment = finding.fix.replace(start[0], restart).partition("  # ")
-    if start[2]:
-        comment = f"after you have set the equivalent of{start[2]} in the configuration of {installation.title}; {comment}"
-    comment = re.sub(r"with its (?:other )?options(?:[,;] |$)", "", comment).rstrip("; ")
-    return finding._replace(fix=f"{line}  # {comment}" if comment else line)
+    replaced = [_in_installation(step, installation) for step in steps]
+    return finding._replace(fix=joined("", replaced) if len(replaced) > 1 else replaced[0])
+
+
+def _daemon_of(step: str) -> str:
+    """The daemon that a part of a command line starts; empty if there is none."""
+    if not isinstance(step, Fix) or len(step.words) < 2:
+        return ""
+    return _DAEMONS.get((step.words[0], step.words[1]), "")
+
+
+def _in_installation(step: str, installation: Installation) -> str:
+    service = installation.restarts.get(_daemon_of(step))
+    if service is None or not isinstance(step, Fix):
+        return step
+    need = step.details.need
+    comments = [need.advice if isinstance(need, _KeepOptions) else step.details.advice]
+    if options := " ".join(step.words[2:]):
+        comments.insert(0, f"after you have set the equivalent of {options} in the configuration of {installation.title}")
+    return service.but(host=step.details.host, advice="; ".join(filter(None, comments)))

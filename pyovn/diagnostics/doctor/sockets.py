@@ -16,6 +16,7 @@ from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
 from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.services import with_its_options
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.words import atom, command
@@ -148,7 +149,7 @@ def _examined(node: Node, server: str, listener: Listener, status: dict[str, str
         return listener._replace(failure=failure, fix=_readdressing(node, server, listener))
     if any(not each.is_own for each in on_port):
         return listener._replace(failure="another program has that port", fix=f"ss -ltnp sport = :{listener.port}  # and stop that program")
-    fix = f"ovn-ctl restart_sb_{'relay_' * (server == RELAY)}ovsdb  # with its options, after you have fixed the cause"
+    fix = with_its_options(f"restart_sb_{'relay_' * (server == RELAY)}ovsdb", advice="first fix the cause")
     return listener._replace(failure=error or "the server has no such socket, and its log has the reason", fix=fix)
 
 
@@ -161,7 +162,7 @@ def _readdressing(node: Node, server: str, listener: Listener) -> str:
     if not listener.row:
         kind = "relay_" * (server == RELAY)
         option = [] if kind else ["--db-sb-addr=" + address]
-        return command("ovn-ctl", f"restart_sb_{kind}ovsdb", *option, advice=f"with its other options and its own address; or {note}")
+        return with_its_options(f"restart_sb_{kind}ovsdb", *option, advice=f"use its own address, or {note}")
     if server == RELAY or SOUTHBOUND in node.settled_clusters:
         address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address, and be the only row with this port"
     else:

@@ -16,6 +16,8 @@ from pyovn.catalogue.uplinks import without_transit_gateway
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
+from pyovn.diagnostics.doctor.services import restart, restart_switch
+from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, failure_of, finding_of
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
@@ -52,7 +54,7 @@ def identity(node: Node) -> Iterator[Finding]:
         # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check reports that daemon.
         node.system.ask("ovn-controller", "connection-status")
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
-        yield Finding("this host is not registered in the southbound database", evidence, "ovn-ctl restart_controller")
+        yield Symptom("this host is not registered in the southbound database", evidence, restart("controller"))
 
 
 def gateways(node: Node) -> Iterator[Finding]:
@@ -234,7 +236,7 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             fix = command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY")) + "  # or correct the endpoint's prefix length"
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := tunnel.error:
-            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")
+            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch())
         elif gateway := _gateway_on_standby(tunnel):
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
             yield Note(f"{gateway} is on standby after a restart", evidence, "ovs-appctl bfd/standby  # on that gateway; it ends by itself")

@@ -10,13 +10,17 @@ from collections.abc import Iterable
 from itertools import pairwise
 from shlex import quote
 
+from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.placement import GATEWAYS, lacks_host
+from pyovn.catalogue.ports import Lagging
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.endpoints.shown import shown_port
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import all_hosts
+from pyovn.diagnostics.network.liveness import behind, silent
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.schemas import sb
@@ -41,6 +45,13 @@ def _all_stranded(network: ReadNetwork) -> list[LogicalPort]:
     # Read the chassis, so that the removal of one renews this result.
     network.southbound.where(sb.Chassis)
     return _stranded(network, ["chassis", "==", ["set", []]])
+
+
+def lagging_hosts(network: ReadNetwork) -> list[Lagging]:
+    """The registered hosts that are cut off from the southbound database, or behind it."""
+    cut_off = silent(network)
+    late = cut_off | behind(network)
+    return [Lagging(host, host.name in cut_off) for host in all_hosts(network) if host.name in late and runs_controller(host)]
 
 
 def needs_tunnel(question: Question) -> bool:
@@ -68,7 +79,8 @@ def old_flows(network: ReadNetwork, senders: Iterable[End], targets: Iterable[En
     gateways = [name for name, port in stranded.items() if port.kind in GATEWAYS]
     if not all(near) or not (names := vms or gateways):
         return ""
+    shown = [shown_port(network, stranded[name]) for name in names]
     return (
-        f"the host of {some_of(names)} is no longer registered, and keeps its old flows if its ovn-controller has only been stopped; "
+        f"the host of {some_of(shown)} is no longer registered, and keeps its old flows if its ovn-controller has only been stopped; "
         f"start it, or if the host is gone, run ovn-sbctl set Port_Binding {quote(names[0])} up=false"
     )

@@ -6,31 +6,58 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.placement import is_registered
 from pyovn.catalogue.ports import REQUESTED, TABLE, migration_fix
 from pyovn.catalogue.reports import decode
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import translated_to
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import macs_in
+from pyovn.diagnostics.network.hosts import all_hosts
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+
+def hosts_with_interface(network: ReadNetwork, port: LogicalPort) -> list[Host]:
+    """The hosts which report that they have an interface for a port, but cannot bind or keep it."""
+    rows = network.southbound.where(sb.ChassisPrivate)
+    names = {row.name for row in rows if any(report.subject == f"port:{port.name}" for report in decode(row.external_ids))}
+    return [host for host in all_hosts(network) if host.name in names] if names else []
 
 
 def second_interfaces(question: Question) -> Iterator[Evidence]:
-    """The evidence if a host that may not bind the port of an end reports an interface for it. A migration that waits for its target
-    looks the same as one whose port has been switched over too early.
-    """
-    network = question.network
-    ports = {f"port:{leg.port.name}": leg.port for leg in question.legs if leg.port.chassis}
-    for host in question.southbound.where(sb.ChassisPrivate):
-        for report in decode(host.external_ids):
-            port = ports.get(report.subject)
-            row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
-            if question.on_hosts and port and row and report.remedy == migration_fix(port.name, REQUESTED(row.options), host.name):
-                places = f"{host_name(question, network.host_of(port))}, which has bound it, and on {host.name}"
-                fact = f"{called(port)} has an interface on {places}; it is cut off if its VM runs on the latter: {report.remedy}"
-                yield Evidence(fact, Row(TABLE, port.name, "options", row.uuid), fate=Fate.AT_RISK)
+    """The evidence if two hosts have an interface for the port of an end."""
+    if not question.on_hosts:
+        return
+    for port in dict.fromkeys(leg.port for leg in question.legs if leg.port.chassis and not leg.port.kind):
+        reporters = hosts_with_interface(question.network, port)
+        row = question.northbound.named(nb.LogicalSwitchPort, port.name) if reporters else None
+        if row is not None:
+            column = Row(TABLE, port.name, "options", row.uuid)
+            yield from (Evidence(fact, column, fate=Fate.AT_RISK) for fact in _rivalries(question, port, row, reporters))
+
+
+def _rivalries(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort, reporters: list[Host]) -> Iterator[str]:
+    wanted = REQUESTED(row.options)
+    holder = host_name(question, question.network.host_of(port))
+    others = [host for host in reporters if host.uuid != port.chassis]
+    excluded = [host for host in others if wanted and not is_registered(wanted.split(","), [host])]
+    for host in excluded:
+        # A migration that waits for its target looks the same as one whose port has been switched over too early.
+        fact = f"{called(port)} has an interface on {holder}, which has bound it, and on {host.name}"
+        yield f"{fact}; it is cut off if its VM runs on the latter: {migration_fix(port.name, wanted, host.name)}"
+    rivals = [host.title for host in others if host not in excluded]
+    is_contested = len(others) < len(reporters)
+    # Unless the holder reports the conflict too, the other interface may only have an outdated version, and then takes nothing.
+    if is_contested or (rivals and not SwitchPortOptions.iface_id_ver(row.options)):
+        places = f"{holder} and on {some_of(rivals) or 'another host'}"
+        yield f"{called(port)} has an interface on {places}, which take it from each other; delete the one that its VM does not use"
 
 
 def sparing_hairpin(question: Question, loss: Evidence) -> Evidence:

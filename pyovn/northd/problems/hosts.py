@@ -6,7 +6,6 @@ problems` and the network map show them.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
 from itertools import combinations
@@ -16,26 +15,33 @@ from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import Blank, as_seen_on, nbctl, northbound_changes, setting_fix
 from pyovn.catalogue.hosts import Host, as_similar_name, hosts_of, mapping_fix, network_fix, runs_controller, similar_network, unmapped
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
-from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere, without_remote_host
-from pyovn.catalogue.reports import Report, decode
+from pyovn.catalogue.ports import (
+    Lagging,
+    Port,
+    not_compiled,
+    on_lagging_host,
+    request_fix,
+    requested_elsewhere,
+    unplugged,
+    without_remote_host,
+)
+from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem
+from pyovn.ovsdb.row import Table
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
-from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
+from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort, NBGlobal
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds, PortOptions
 
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
-
-_NO_BRIDGE = re.compile(r"bridge not found for \w+ port '(.*)' with network name '(.*)'")
-"""The report of ovn-controller, in upstream's words."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
@@ -230,12 +236,13 @@ def _unmapped(db: Engine, host: Host, localnets: dict[str, str]) -> Evidence | N
     return unmapped(host, localnets, list(all_hosts(db).values()), _unused(db, host.mappings))
 
 
-def _mapping_remedy(db: Engine, report: Report, chassis: str | None) -> str:
+def _mapping_remedy(db: Engine, port: str, chassis: str | None) -> str:
     """The fix for a report of a port whose physical network the host does not map. A host alone cannot tell which name is misspelled."""
-    found, host = _NO_BRIDGE.fullmatch(report.text), all_hosts(db).get(chassis or "")
-    if found is None or host is None:
+    row = _binding(db, port)
+    host = all_hosts(db).get(chassis or "")
+    if row is None or host is None:
         return ""
-    port, network = found.groups()
+    network = PortOptions.network_name(row.options)
     if _NETWORKS(db, network):
         fault = _unmapped(db, host, {network: port})
         return as_seen_on(host.title, fault.remedy[0]) if fault else ""
@@ -253,17 +260,51 @@ def is_bound(db: Engine, port: str) -> bool:
     return any(binding.chassis for binding in bindings_with(db, "logical_port", port))
 
 
+class SilentHost(Table, table="_Silent_Host", root=True):
+    """A chassis whose ovn-controller has no session with the southbound server. No database has this table: a caller that has asked
+    the server feeds a row to the engine, with the chassis's name in place of a UUID.
+    """
+
+    name: str
+
+
+@query
+def _lagging_hosts(db: Engine) -> tuple[Lagging, ...]:
+    roots = filter(None, (db.get(NBGlobal, ref) for ref in db.every(NBGlobal)))
+    wanted = max((root.sb_cfg for root in roots), default=0)
+    rows = filter(None, (db.get(sb.ChassisPrivate, ref) for ref in db.every(sb.ChassisPrivate)))
+    behind = {row.name for row in rows if row.nb_cfg < wanted}
+    lagging = []
+    for host in filter(runs_controller, all_hosts(db).values()):
+        is_cut_off = db.get(SilentHost, host.name) is not None
+        if is_cut_off or host.name in behind:
+            lagging.append(Lagging(host, is_cut_off))
+    return tuple(lagging)
+
+
+def unclaimed_port(db: Engine, port: Port) -> Evidence:
+    """The fault of a VM's port that no host has claimed."""
+    if _binding(db, port.name) is None:
+        return not_compiled(port)
+    return on_lagging_host(port, _lagging_hosts(db)) or unplugged(port)
+
+
 def reported(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports the problems that a host's ovn-controller has written to its Chassis_Private row."""
     row = db.get(sb.ChassisPrivate, ref)
-    if row is not None:
-        for report in decode(row.external_ids):
-            kind, _, name = report.subject.partition(":")
-            # The catalogue's fix is the same command, with its purpose for the clouds.
-            fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name) else None
-            remedy = fault.remedy[0] if fault else _mapping_remedy(db, report, row.chassis) or report.remedy
-            if kind != "port" or not awaits_renamed_host(db, name):
-                yield Problem("Chassis", row.name, report.text, remedy, row.chassis or "")
+    if row is None:
+        return
+    for report in decode(row.external_ids):
+        kind, _, name = report.subject.partition(":")
+        if kind == "port" and awaits_renamed_host(db, name):
+            continue
+        remedy = report.remedy
+        if kind == "uplink":
+            remedy = _mapping_remedy(db, name, row.chassis) or remedy
+        elif kind == "port" and northbound_changes([remedy]) and (fault := _excluded(db, name, row.chassis)):
+            # The catalogue's fix also has its purpose, for the clouds.
+            remedy = fault.remedy[0]
+        yield Problem("Chassis", row.name, report.text, remedy, row.chassis or "")
 
 
 def gateway_peer(db: Engine, ref: str) -> Iterator[Problem]:

@@ -11,10 +11,10 @@ from typing import Any
 
 from pyovn.catalogue.fix import Blank, nbctl
 from pyovn.catalogue.placement import lacks_host
-from pyovn.catalogue.ports import Port, stranded, unplugged
+from pyovn.catalogue.ports import Port, stranded
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import all_hosts, awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of
+from pyovn.northd.problems.hosts import all_hosts, awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of, unclaimed_port
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -49,7 +49,7 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
         port = Port(row.name, row.options, title="the port")
-        yield problem_of(db, stranded(port) if _has_lost_host(db, row.name) else unplugged(port))
+        yield problem_of(db, stranded(port) if _has_lost_host(db, row.name) else unclaimed_port(db, port))
 
 
 def _has_lost_host(db: Engine, name: str) -> bool:

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.doctor.path import LocalFault, with_faults
+from pyovn.diagnostics.doctor.path import TUNNELS, UNDERLAY, UPLINKS, LocalFault, with_faults
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.diagnostics.explain.result import Answer, Hop
 from tests.diagnostics.why.small_network import in_lab
@@ -24,8 +24,8 @@ from tests.diagnostics.why.small_network import in_lab
 def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, uplinks, doubting):
     way = tuple(Hop("switch", "web", host) for host in hosts.split())
     answer = Answer("a", "b", "icmp", "a reaches b", way, tunnels=tuple(tunnels), uplinks=tuple(uplinks.split()))
-    faults = (LocalFault("h1", check, Finding("problem", "evidence", "fix")) for check in ("tunnels", "uplinks", "underlay"))
-    assert [fault.check for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
+    faults = (LocalFault("h1", check, Finding("problem", "evidence", "fix")) for check in (TUNNELS, UPLINKS, UNDERLAY))
+    assert [fault.check.name for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
 
 
 def test_answer_lists_the_tunnels_of_its_path():

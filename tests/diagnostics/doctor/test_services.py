@@ -7,30 +7,33 @@ from types import SimpleNamespace
 
 import pytest
 
+from pyovn.catalogue.fix import command
 from pyovn.diagnostics.doctor.report import result_of
+from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_options
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.programs.client.local_system import LocalSystem
 
 KOLLA, MICROOVN = "/etc/kolla/ovn-northd", "/var/snap/microovn/common/run"
+START_NORTHD = command("ovn-ctl", "start_northd")
 
 
 @pytest.mark.parametrize(
     ("file", "fix", "shown"),
     [
-        ("", "ovn-ctl start_northd", "ovn-ctl start_northd"),
-        (KOLLA, "ovn-ctl start_northd", "systemctl restart kolla-ovn_northd-container"),
-        (KOLLA, "ovn-ctl restart_controller  # on h2", "systemctl restart kolla-ovn_controller-container  # on h2"),
-        (MICROOVN, "ovs-ctl restart", "snap restart microovn.switch"),
-        (MICROOVN, "ovs-ctl start-ovs-ipsec", "ovs-ctl start-ovs-ipsec"),
-        (MICROOVN, "ovn-ctl restart_nb_ovsdb  # with its options", "snap restart microovn.ovn-ovsdb-server-nb"),
-        (MICROOVN, "cp NEW old && ovn-ctl restart_controller", "cp NEW old && snap restart microovn.chassis"),
+        ("", START_NORTHD, "ovn-ctl start_northd"),
+        (KOLLA, START_NORTHD, "systemctl restart kolla-ovn_northd-container"),
+        (KOLLA, restart("controller", host="h2"), "systemctl restart kolla-ovn_controller-container  # on h2"),
+        (MICROOVN, restart_switch(), "snap restart microovn.switch"),
+        (MICROOVN, command("ovs-ctl", "start-ovs-ipsec"), "ovs-ctl start-ovs-ipsec"),
+        (MICROOVN, with_its_options("restart_nb_ovsdb"), "snap restart microovn.ovn-ovsdb-server-nb"),
+        (MICROOVN, "cp NEW old && " + restart("controller"), "cp NEW old && snap restart microovn.chassis"),
         (
-            MICROOVN, "ovn-ctl restart_northd --ovn-northd-nb-db=REMOTES  # with its other options; list all members",
+            MICROOVN, with_its_options("restart_northd", "--ovn-northd-nb-db=REMOTES", advice="list all members"),
             "snap restart microovn.ovn-northd  # after you have set the equivalent of --ovn-northd-nb-db=REMOTES in the configuration of "
             "MicroOVN; list all members",
         ),
-        ("/var/run/ovn-ic", "ovn-ctl start_northd", "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"),
-        ("/var/run/ovn-ic", "ovs-ctl restart", "ovs-ctl restart"),
+        ("/var/run/ovn-ic", START_NORTHD, "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"),
+        ("/var/run/ovn-ic", restart_switch(), "ovs-ctl restart"),
     ],
 )  # fmt: skip
 def test_fix_names_the_service_of_the_installation(file, fix, shown):

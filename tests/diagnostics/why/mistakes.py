@@ -54,7 +54,7 @@ MISTAKES = (
     Mistake(
         "misspelt iface-id",
         "node1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1",
-        "vm1 is not bound to a host: no interface has external_ids:iface-id=vm1; interface vm1 has vm-1",
+        "vm1 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm1, and interface vm1 has vm-1",
         "ovs-vsctl set Interface vm1 external_ids:iface-id=vm1",
     ),
     Mistake(
@@ -117,7 +117,7 @@ MISTAKES = (
     Mistake(
         "port of a machine that does not run",
         "lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'",
-        "vm4 is not bound to a host: no interface has external_ids:iface-id=vm4",
+        "vm4 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm4",
         "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host",
         question="vm1 vm4",
         works="",

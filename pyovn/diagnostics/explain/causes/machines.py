@@ -11,12 +11,12 @@ from pyovn.catalogue import ports
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
-from pyovn.catalogue.reports import decode
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
+from pyovn.diagnostics.explain.absent_hosts import is_stranded, lagging_hosts, needs_tunnel
+from pyovn.diagnostics.explain.guest_doubts import hosts_with_interface
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
@@ -155,8 +155,7 @@ def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchP
         remote = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}
         possible = [host for host in hosts if host.ips.isdisjoint(remote)]
     else:
-        remedies = {report.remedy for each in question.southbound.where(sb.ChassisPrivate) for report in decode(each.external_ids)}
-        possible = [host for host in hosts if ports.request_fix(port.name, host.name) in remedies]
+        possible = hosts_with_interface(question.network, port)
     if not possible or is_registered(REQUESTED(row.options).split(","), possible):
         return None
     return ports.requested_elsewhere(_subject(port, row), possible[0] if len(possible) == 1 else None, hosts)
@@ -221,8 +220,9 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
             return ports.unplugged(_subject(port, row), each.name, InterfaceIds.iface_id(each.external_ids))
     device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
     if device:
-        device = Guess(device, "DEVICE", "its name or its iface-id is similar to the port's name")
-    return ports.unplugged(_subject(port, row), device, iface_ids.get(device, ""))
+        guess = Guess(device, "DEVICE", "its name or its iface-id is similar to the port's name")
+        return ports.unplugged(_subject(port, row), guess, iface_ids[device])
+    return ports.on_lagging_host(_subject(port, row), lagging_hosts(question.network)) or ports.unplugged(_subject(port, row))
 
 
 def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
