@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.directory import directory_of
+from pyovn.diagnostics.endpoints.directory import directory_for, directory_of
 from pyovn.diagnostics.endpoints.prose import renamed, words_in
 from pyovn.diagnostics.endpoints.shown import has_cloud_port
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.ovsdb.data.types import is_uuid
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficTable
@@ -38,7 +39,8 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     lists = {field: getattr(answer, field) for field in _LISTS}
     texts = [*sentences.values(), *(text for lines in lists.values() for text in lines)]
     hops = [hop.name for hop in (*answer.way, *answer.back)]
-    names = directory_of(network).replacements({*words_in(texts), *hops})
+    words = {*words_in(texts), *hops}
+    names = directory_for(network, [*passed, *answer.ports_briefly, *filter(is_uuid, words)]).replacements(words)
     sentences = {field: renamed(text, names) for field, text in sentences.items()}
     lists = {field: tuple(renamed(text, names) for text in lines) for field, lines in lists.items()}
     return replace(answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists)
@@ -49,7 +51,8 @@ def _renamed_hops(way: Sequence[Hop], names: Mapping[str, str]) -> tuple[Hop, ..
 
 
 def readable_sentences(network: ReadNetwork, texts: Sequence[str]) -> tuple[str, ...]:
-    names = directory_of(network).replacements(words_in(texts)) if texts else {}
+    words = words_in(texts)
+    names = directory_of(network).replacements(words) if words else {}
     return tuple(renamed(text, names) for text in texts)
 
 

@@ -14,11 +14,12 @@ from pyovn.diagnostics.clouds.known import CLOUDS, aliases, label, main_ports, n
 from pyovn.diagnostics.clouds.naming import QUALIFIER, NamedRow, PlacedPort, Surroundings
 from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.database.memory import ResultCache, remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.diagnostics.endpoints.names import addresses_of_record, machine_names, name_in_dns, names_by_address
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.view import MACHINES, NORTHBOUND, ReadNetwork
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
 
 NamedTable: TypeAlias = type[NamedRow]
 Meanings: TypeAlias = dict[str, Rank]
@@ -33,6 +34,8 @@ COLUMNS: dict[NamedTable, str] = {
 }
 """The tables whose rows have names, and the columns from which those are derived."""
 TABLES = {table.__table__: table for table in COLUMNS}
+MANY_SWITCHES = 100
+_SWITCH_COLUMNS = "ports dns_records external_ids"
 _KEYWORDS = ("any", "internet", "physical")
 _PREFIXES = ("-", "@", "switch:", "address:")
 """These words and beginnings have their own meanings in a question."""
@@ -118,15 +121,23 @@ class Directory:
         return ""
 
     def _means_only(self, row: NamedRow, name: str) -> bool:
-        if isinstance(row, nb.LogicalSwitchPort):
-            if name == row.name:
-                return True
+        if isinstance(row, nb.LogicalSwitchPort) and name == row.name:
+            return True
+        return self._only_meaning(type(row), name) == row.uuid
+
+    @remembered
+    def _only_meaning(self, table: NamedTable, name: str) -> str:
+        """The UUID of the row that a name means in all commands; empty if there is none."""
+        rows = self.find(table, name)
+        if len(rows) != 1:
+            return ""
+        if table is nb.LogicalSwitchPort:
             if not _is_word(name) or name in _KEYWORDS or parse_address(name):
-                return False
-            rank = self.meanings(nb.LogicalSwitchPort, name).get(row.uuid, Rank.NAME)
+                return ""
+            rank = self.meanings(table, name).get(rows[0].uuid, Rank.NAME)
             if name in self._groups() and self._groups()[name] >= rank:
-                return False
-        return [each.uuid for each in self.find(type(row), name)] == [row.uuid]
+                return ""
+        return rows[0].uuid
 
     @remembered
     def _groups(self) -> dict[str, Rank]:
@@ -167,7 +178,7 @@ class Directory:
         """All rows of a table that a word may mean."""
         found = dict(self._words(table).get(word, ()))
         if table is nb.LogicalSwitchPort:
-            found = dict.fromkeys(self._in_dns().get(word.lower(), ()), Rank.NAME) | found
+            found = dict.fromkeys(self._in_dns(word.lower()), Rank.NAME) | found
         name, qualifier, _ = word.rpartition(QUALIFIER)
         if qualifier:
             namesakes = (self.rows(table)[uuid] for uuid in self._words(table).get(name, ()))
@@ -176,7 +187,7 @@ class Directory:
 
     def suggestions(self) -> set[str]:
         """The names of VMs, from which one is suggested instead of an unknown one."""
-        names = set(self._in_dns())
+        names = set(self._dns_entries())
         for port in self._ports():
             if port.type != "router":
                 names.update((self._readable(port), *machine_names(port.name, port.external_ids, port.options)))
@@ -207,11 +218,19 @@ class Directory:
     @remembered
     def rows(self, table: NamedTable) -> dict[str, NamedRow]:
         """All rows of a table, by UUID. They have only the `COLUMNS`."""
+        if table is nb.LogicalSwitchPort:
+            return {row.uuid: row for row in self._ports()}
         rows: Sequence[NamedRow] = self.northbound.where(table, columns=COLUMNS[table])
         return {row.uuid: row for row in rows}
 
     def _ports(self) -> list[nb.LogicalSwitchPort]:
         return self.northbound.where(nb.LogicalSwitchPort, columns=COLUMNS[nb.LogicalSwitchPort])
+
+    def _switch_rows(self) -> list[nb.LogicalSwitch]:
+        return self.northbound.where(nb.LogicalSwitch, columns=_SWITCH_COLUMNS)
+
+    def _dns_rows(self) -> list[nb.DNS]:
+        return self.northbound.where(nb.DNS)
 
     @remembered
     def _by_name(self, table: NamedTable) -> dict[str, list[NamedRow]]:
@@ -222,7 +241,7 @@ class Directory:
 
     @remembered
     def _switches(self) -> dict[str, nb.LogicalSwitch]:
-        return {row.uuid: row for row in self.northbound.where(nb.LogicalSwitch, columns="ports dns_records external_ids")}
+        return {row.uuid: row for row in self._switch_rows()}
 
     @remembered
     def _switches_of_ports(self) -> dict[str, nb.LogicalSwitch]:
@@ -230,7 +249,7 @@ class Directory:
 
     @remembered
     def _records(self) -> dict[str, nb.DNS]:
-        return {row.uuid: row for row in self.northbound.where(nb.DNS)}
+        return {row.uuid: row for row in self._dns_rows()}
 
     @remembered
     def _dns_names(self, switch: str) -> dict[str, str]:
@@ -238,33 +257,78 @@ class Directory:
         return names_by_address(filter(None, map(self._records().get, self._switches()[switch].dns_records)))
 
     @remembered
-    def _in_dns(self) -> dict[str, set[str]]:
-        """The ports with the addresses of each name in DNS, with and without its domain."""
-        found: dict[str, set[str]] = {}
+    def _dns_entries(self) -> dict[str, list[tuple[str, str]]]:
+        """For each name in DNS, with and without its domain, the UUIDs of its rows and their values."""
+        found: dict[str, list[tuple[str, str]]] = {}
         for row in self._records().values():
             for name, value in row.records.items():
-                ports = set(self._holders(row.uuid, value))
-                for word in (name, name.partition(".")[0]):
-                    found.setdefault(word, set()).update(ports)
+                for word in {name, name.partition(".")[0]}:
+                    found.setdefault(word, []).append((row.uuid, value))
         return found
 
-    def _holders(self, record: str, value: str) -> Iterator[str]:
-        """The ports with the addresses in a record's value. Tenants may share addresses, so the switches that use it are preferred."""
-        for address in addresses_of_record(value):
-            ports = self._by_address().get(address, [])
-            switches = self._switches_of_ports() if len(ports) > 1 else {}
-            near = [port for port in ports if port in switches and record in switches[port].dns_records]
-            yield from near or ports
+    def _in_dns(self, word: str) -> Iterator[str]:
+        """The ports with the addresses of a name in DNS. Tenants may share addresses, so the switches that use a record are preferred."""
+        for record, value in self._dns_entries().get(word, ()):
+            for address in addresses_of_record(value):
+                near = [port for switch in self._users().get(record, ()) for port in self._by_address(switch).get(address, ())]
+                yield from near or self._anywhere().get(address, [])
 
     @remembered
-    def _by_address(self) -> dict[str, list[str]]:
+    def _users(self) -> dict[str, list[str]]:
+        """The switches that use each DNS row."""
         found: dict[str, list[str]] = {}
-        for port in self._ports():
-            if port.type in MACHINES:
+        for switch in self._switches().values():
+            for record in switch.dns_records:
+                found.setdefault(record, []).append(switch.uuid)
+        return found
+
+    @remembered
+    def _by_address(self, switch: str) -> dict[str, list[str]]:
+        """The VM ports of a switch that have each address."""
+        rows = self.rows(nb.LogicalSwitchPort)
+        found: dict[str, list[str]] = {}
+        for port in map(rows.get, self._switches()[switch].ports):
+            if isinstance(port, nb.LogicalSwitchPort) and port.type in MACHINES:
                 addresses = {*map(str, addresses_in(_entries(port))), *self._stated.get(port.name, ())}
                 for address in addresses:
                     found.setdefault(address, []).append(port.uuid)
         return found
+
+    @remembered
+    def _anywhere(self) -> dict[str, list[str]]:
+        """Like `_by_address`, for all switches."""
+        found: dict[str, list[str]] = {}
+        for switch in self._switches():
+            for address, ports in self._by_address(switch).items():
+                found.setdefault(address, []).extend(ports)
+        return found
+
+
+class _PartialDirectory(Directory):
+    """A directory of only some switch ports. Their names may also fit the ports that it lacks."""
+
+    def __init__(self, network: ReadNetwork, ports: Sequence[LogicalPort]) -> None:
+        super().__init__(network.northbound, ResultCache())
+        self._names = [port.name for port in ports]
+        self._uuids = sorted({network.datapath(port.datapath).northbound for port in ports})
+
+    def _ports(self) -> list[nb.LogicalSwitchPort]:
+        return self.northbound.among(nb.LogicalSwitchPort, "name", self._names, columns=COLUMNS[nb.LogicalSwitchPort])
+
+    def _switch_rows(self) -> list[nb.LogicalSwitch]:
+        return self.northbound.among(nb.LogicalSwitch, "_uuid", self._uuids, columns=_SWITCH_COLUMNS)
+
+    def _dns_rows(self) -> list[nb.DNS]:
+        return self.northbound.among(nb.DNS, "_uuid", [uuid for row in self._switch_rows() for uuid in row.dns_records])
+
+
+def directory_for(network: ReadNetwork, ports: Iterable[str]) -> Directory:
+    """A directory with at least these ports. In a large network it has no others, because reading all takes longer than an answer."""
+    if len(network.northbound.where(nb.LogicalSwitch, columns=COLUMNS[nb.LogicalSwitch])) <= MANY_SWITCHES:
+        return directory_of(network)
+    names = sorted(set(ports))
+    network.southbound.prefetch(sb.PortBinding, "logical_port", names)
+    return _PartialDirectory(network, list(filter(None, map(network.port, names))))
 
 
 def directory_of(network: ReadNetwork) -> Directory:

@@ -15,6 +15,7 @@ from pyovn.cli.ctl.rows import Rows
 from pyovn.cli.ctl.schema import Schema
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints import directory
 from pyovn.diagnostics.endpoints.directory import COLUMNS
 from pyovn.diagnostics.endpoints.groups import ends_in, find_group, machines_on
 from pyovn.diagnostics.endpoints.lookup import find_end
@@ -205,3 +206,11 @@ def test_answer_tells_two_ports_with_one_name_apart(monkeypatch):
     first = NEUTRON.why("10.0.2.77 10.0.2.220 tcp/22").text
     names = re.findall(r"vm~[0-9a-f]{8}", first.partition("path:")[2])
     assert len(set(names)) == 2 and NEUTRON.why(f"{names[0]} {names[1]} tcp/22").text.partition("path:")[2] == first.partition("path:")[2]
+
+
+def test_answer_in_a_large_network_reads_only_its_own_ports(monkeypatch):
+    question = "--no-preview 10.0.2.77 10.0.2.220 tcp/5432"
+    expected = NEUTRON.why(question)
+    monkeypatch.setattr(directory, "MANY_SWITCHES", 0)
+    monkeypatch.setattr(directory.Directory, "_ports", None)
+    assert NEUTRON.why(question) == expected and "app1 on " in expected.text
