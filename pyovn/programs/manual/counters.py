@@ -85,6 +85,7 @@ COUNTERS = (
         "drop_action_no_recirculation_context, datapath_drop_upcall_error",
         "Upcalls with an unknown recirculation id, or from an unknown port.",
     ),
+    Entry("tunnel_unknown_source", "Tunnel packets from an address that no tunnel has as its remote_ip. The log names the address."),
     Entry("drop_action_invalid_tunnel_metadata", "Packets with Geneve options that the bridge must refuse."),
     Entry(
         "conntrack_full, conntrack_l4csum_err", "Connections without room, and wrong TCP, UDP or ICMP checksums.", "datapaths: eBPF, Python"

@@ -164,6 +164,8 @@ class Ofproto:
     """Whether translation keeps the packet in `vswitch/words/`."""
     warn_at: float = 0.0
     """The earliest time for the next warning about a packet that exceeds the pipeline's limits."""
+    warn_of_tunnel_at: float = 0.0
+    """The earliest time for the next warning about a tunnel packet from an unknown address."""
     rules_at: float = NEVER
     """The earliest time at which a flow may expire."""
     underlay: Underlay | None = None

@@ -48,6 +48,7 @@ from pyovn.vswitch.model.meters import MeterState, admits, has_tokens
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
+from pyovn.vswitch.tunnel.unknown_source import count_unknown_source
 
 RUNTS, TOO_DEEP = counter("datapath_drop_rx_invalid_packet"), counter("datapath_drop_recirc_error")
 BAD_TUNNEL_OPTIONS, CONGESTED = counter("drop_action_invalid_tunnel_metadata"), counter("drop_action_congestion")
@@ -121,6 +122,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
     if not size:
         if arrival is not None:
             _receive_inner(dp, datagram, arrival, frame, left_open(frame), now=now)
+        else:
+            count_unknown_source(dp.ofproto, datagram.family, datagram.remote, now)
         return
     if arrival is not None and is_one_packet(frame):
         # Check the segments strictly: `size` describes the VM's own UDP segments, and if these also look like tunnel headers,
