@@ -26,7 +26,7 @@ LAYERS = (
     ("diagnostics.network", "diagnostics.trace"), ("diagnostics.clouds",), ("diagnostics.endpoints",),
     ("diagnostics.outside", "diagnostics.zones"), ("diagnostics.reach",),
     ("diagnostics.twin", "diagnostics.comparison"),
-    ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy",),
+    ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy", "diagnostics.probe"),
     ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor", "diagnostics.history"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),

@@ -29,7 +29,7 @@ Checks this host or central node, and prints each fault with its evidence and a 
 It changes nothing, and also works with upstream's daemons.
 
 OPTIONS
-  --probe             also send a few packets to the tunnel peers and to the routers' next hops
+  --probe             also send a few packets through the tunnels, and to the next hops of routers and VMs
   --json              print the results as JSON
   --nb=REMOTE|FILE    also check the whole network, with this northbound database
   --sb=REMOTE|FILE    the southbound database (default: that of ovn-controller, or this machine's)

@@ -8,6 +8,7 @@
 - `twin/` runs one connection through the real `ovn-controller` and switch, on a copy of some hosts.
 - `picture/` draws a network, and `map/` serves it to a browser.
 - `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
+- `probe/` sends real packets from a VM's port, and finds where they are lost.
 - `doctor/` checks a host or central node, and `monitoring/` exports its metrics.
 
 Their command lines are in `pyovn.cli`. A result that could not be established is reported as unknown or not checked, never as correct.

@@ -13,6 +13,7 @@ RUN_WHOLE = {
     "docs/guides/clusters.md": "tests/integration/test_clusters_page.py",
     "docs/guides/firewall.md": "tests/integration/test_guides.py",
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",
+    "docs/guides/probe.md": "tests/diagnostics/probe/test_page.py",
     "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose blocks they run."""

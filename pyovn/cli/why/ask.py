@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
-       pyovn why [OPTIONS] VM dhcp|dns|metadata
+       pyovn why [OPTIONS] VM dhcp|metadata|dns [NAME]
        pyovn why [OPTIONS] --from SRC --to DST [TRAFFIC...]
 
-Compute from the databases whether traffic from SRC reaches DST. No packet is sent.
+Compute from the databases whether traffic from SRC reaches DST. Only --probe sends packets.
 For two VMs, print the path, or the row that blocks the traffic and a command that fixes it.
 For groups, or for several kinds of traffic, print a table of the traffic that passes.
 
@@ -45,6 +45,9 @@ TRAFFIC
   The default is ICMP echo for two VMs, and all traffic for groups.
 
 OPTIONS
+  --probe             on the host of SRC, send the packet and find where it is lost; on another
+                      host of the path, wait for it. It sends icmp, tcp/PORT, DNS and DHCP
+  --size=BYTES        ask about IP packets of this size, which must not be fragmented
   --packets           add an example packet for ovn-trace to each line of a table
   --preview           test the fix however long that takes, and also with --pipeline
   --no-preview        do not test the fix on a copy of the databases
@@ -64,7 +67,7 @@ INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_s
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    options = "from= to= packets pipeline direct preview no-preview history? backup="
+    options = "from= to= packets pipeline direct preview no-preview history? backup= probe size="
     return QuestionRun(env, out, err, connect, host).run("pyovn why", options, argv, _why)
 
 
@@ -79,6 +82,8 @@ def _why(call: QuestionRun) -> int:
         raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
+    if options.keys() & {"probe", "size"}:
+        return _one_packet(call, words)
     if call.bundle and options.keys() & {"history", "backup"}:
         call.choose_only_zone("--history")
         return _history(call, words, [])
@@ -134,6 +139,24 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
 
         result = call.settled(call.network(), ask)
     return int(result[0]), result[1]
+
+
+def _one_packet(call: QuestionRun, words: list[str]) -> int:
+    reach_packages()
+    from functools import cache
+
+    from pyovn.cli.why import probing
+
+    probing.check_options(call)
+    lacks_northbound = "probe" in call.options and probing.use_database_of_host(call)
+    interfaces = [] if "no-hosts" in call.options else _interfaces(call)
+    faults = cache(lambda: _local_faults(call, as_host=bool(interfaces)))
+
+    def add_local_faults(found: Answer) -> Answer:
+        add = faults()
+        return add(found) if add else found
+
+    return probing.run(call, words, interfaces, add_local_faults, lacks_northbound=lacks_northbound)
 
 
 def _across_zones(call: QuestionRun, words: list[str]) -> int:

@@ -53,7 +53,8 @@ def answer_to(
     needs_every_path: bool = False,
 ) -> Answer | None:
     """The answer to a question about one packet or one service. None if the question is broader."""
-    traffic = traffic_of(words[2:] or ["icmp"])
+    is_name_query = len(words) == 3 and words[1] == "dns" and not is_name(network, "dns")
+    traffic = traffic_of(["udp/53"] if is_name_query else words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
     if start is None:
         return None
@@ -62,10 +63,10 @@ def answer_to(
     )
     question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
     question = replace(question, tests_fix="no-preview" not in options)
-    if len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1]):
+    if is_name_query or (len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1])):
         from pyovn.diagnostics.explain.services import about_service
 
-        return about_service(question, words[1])
+        return about_service(question, *words[1:])
     goal = single_end(network, words[1], start)
     if goal is None:
         return None

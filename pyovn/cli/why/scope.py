@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from shlex import join
 from typing import TYPE_CHECKING
 
 from pyovn.diagnostics.explain.result import Answer, Verdict
@@ -9,7 +10,8 @@ from pyovn.diagnostics.explain.result import Answer, Verdict
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficTable
 
-_SCOPE = "the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
+_ONLY_CONFIGURATION = "only the configuration was examined"
+_ON_EACH_HOST = f"{_ONLY_CONFIGURATION}; `pyovn doctor --probe` on each host sends real packets"
 
 
 def scope_lines(answer: Answer) -> list[str]:
@@ -18,12 +20,35 @@ def scope_lines(answer: Answer) -> list[str]:
         return _titled("probe", answer.probe.steps)
     if answer.verdict is not Verdict.YES:
         return []
-    return _titled("scope", (_SCOPE, answer.unchecked))
+    return _titled("scope", (_scope(answer), answer.unchecked))
 
 
 def table_scope_lines(table: TrafficTable) -> list[str]:
     """The last lines of a table in which some traffic passes."""
-    return _titled("scope", (_SCOPE, table.unchecked))
+    scope = f"{_ONLY_CONFIGURATION}; `pyovn why --probe` sends a real packet for one pair, on its sender's host"
+    return _titled("scope", (scope, table.unchecked))
+
+
+def _scope(answer: Answer) -> str:
+    can_be_sent = answer.traffic in ("icmp", "udp/53", "dhcp") or answer.traffic.startswith("tcp/")
+    if not can_be_sent or len(answer.way) < 2 or answer.way[0].kind != "port":
+        return _ON_EACH_HOST
+    host = answer.way[0].host or "the sender's host"
+    return f"{_ONLY_CONFIGURATION}; to send a real packet, run on {host}: {join(['pyovn', 'why', '--probe', *_words(answer)])}"
+
+
+def _words(answer: Answer) -> list[str]:
+    """The arguments that ask an answer's question again. A name with spaces is only for display, so its port replaces it."""
+    source = answer.way[1].inport if " " in answer.source else answer.source
+    if answer.traffic == "dhcp":
+        return [source, "dhcp"]
+    if answer.destination == "metadata" or answer.way[-1].kind == "switch":
+        # The switch's own host answers.
+        return [source, "metadata" if answer.destination == "metadata" else "dns"]
+    destination = answer.destination.removeprefix("the ")
+    if " " in destination:
+        destination = answer.way[-2].outport
+    return [source, destination] if answer.traffic == "icmp" else [source, destination, answer.traffic]
 
 
 def _titled(title: str, texts: tuple[str, ...]) -> list[str]:

@@ -40,6 +40,11 @@ class Guest(NamedTuple):
     """The port whose `gateway_mtu` would limit its packets on the path."""
 
 
+def offered_routers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, set[str]]:
+    """The next hops that DHCPv4 gives to each of these ports."""
+    return {port: set(_next_hops(offer).values()) for port, offer in _offers(node, ports).items()}
+
+
 def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Guest]:
     """The VMs of these ports whose MTU exceeds `above`. A guest is taken to follow DHCP, unless its own setting can be read."""
     plugged = (row for row in ports if row.logical_port in node.plugged)

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
+from pyovn.catalogue.fix import Fix
 from pyovn.catalogue.tunnels import small_mtu
 from pyovn.diagnostics.doctor.guests import Guest, guests, tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
@@ -14,6 +15,7 @@ from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, netwo
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
 from pyovn.diagnostics.network.words import command, vsctl
+from pyovn.diagnostics.probe.fault import Fault
 from pyovn.schemas import sb, vswitch
 
 
@@ -41,7 +43,10 @@ class Way(NamedTuple):
 
 
 def mtus(node: Node) -> Iterator[Finding]:
-    """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network."""
+    """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network, and through the
+    devices of the other local ports of their switch.
+    """
+    yield from _of_switches(node)
     for (bridge, way), ports in _ports_by_uplinks(node).items():
         yield from _too_large(guests(node, ports, way.fits), way, f"the uplink of {bridge}")
     if tunnels(node) and any(row.mtu for row in node.plugged.values()):
@@ -49,6 +54,42 @@ def mtus(node: Node) -> Iterator[Finding]:
         distinct = sorted({(device["ifname"], device["mtu"], extra) for device, extra in devices})
         way = min((_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct), key=lambda way: way.fits)
         yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
+
+
+def _of_switches(node: Node) -> Iterator[Finding]:
+    """The findings for a port whose device is narrower than the packets of another local port of its switch."""
+    if len({row.mtu for row in node.plugged.values() if row.mtu}) < 2:
+        return
+    by_switch: dict[str, list[sb.PortBinding]] = {}
+    for row in node.bindings("logical_port", sorted(name for name, row in node.plugged.items() if row.mtu)):
+        by_switch.setdefault(row.datapath, []).append(row)
+    for ports in by_switch.values():
+        narrowest = min(ports, key=lambda row: (node.plugged[row.logical_port].mtu or 0, row.type != "localport"))
+        interface = node.plugged[narrowest.logical_port]
+        larger = [guest for guest in guests(node, ports, interface.mtu or 0) if guest.port != narrowest.logical_port and not guest.doubt]
+        if not larger:
+            continue
+        vm = max(larger, key=lambda guest: guest.mtu)
+        problem = f"packets above {interface.mtu} bytes do not fit through the device of {narrowest.logical_port}"
+        evidence = f"{interface.name} has the MTU {interface.mtu}, and {vm.port} on the same switch has {vm.mtu}"
+        fix = _widening(_hops([interface])[0], vm.mtu) + "  # and on its other end, if it is a veth pair"
+        if narrowest.type == "localport":
+            yield Finding(problem, evidence, fix, narrowest.logical_port)
+        else:
+            yield Note(f"{problem}, which matters only if the VMs exchange larger ones", evidence, fix, narrowest.logical_port)
+
+
+def narrow_underlay(node: Node, tunnel: vswitch.Interface, size: int) -> Fault | None:
+    """The fault if a device of this host is too narrow for a VM's packets of this size in a tunnel."""
+    device = underlay_device(node, tunnel)
+    hops = _underlay(node, device["ifname"], device["mtu"]).hops
+    needed = size + overhead(tunnel)
+    narrowest = min(hops)
+    if narrowest.mtu >= needed:
+        return None
+    problem, evidence, advice = small_mtu("the tunnels", narrowest.name, narrowest.mtu, overhead(tunnel))
+    first, *others = (_widening(hop, needed) for hop in hops if hop.mtu < needed)
+    return Fault(problem, evidence, first.but(shell="".join(f" && {each}" for each in others), advice=f"or {advice}"))
 
 
 def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]:
@@ -111,7 +152,7 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     yield Finding(problem, evidence, fix) if is_lost(vm) else Note(f"{problem}, which matters only if {condition}", evidence, fix)
 
 
-def _widening(hop: Hop, mtu: int) -> str:
+def _widening(hop: Hop, mtu: int) -> Fix:
     if hop.needs_request:
         return vsctl("set", "Interface", hop.name, f"mtu_request={mtu}")
     return command("ip", "link", "set", hop.name, "mtu", mtu)

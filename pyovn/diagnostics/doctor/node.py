@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property, partial
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pyovn.catalogue.hosts import Host, hosts_of
 from pyovn.core.listing import some_of
@@ -25,6 +25,9 @@ from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas import server as server_schema
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.probe.tunnel import TunnelResult
 
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
 SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_db"
@@ -92,6 +95,8 @@ class Node:
         self.port_of: dict[str, vswitch.Port] = {}
         """The Port row of each interface of `bridges`, by the interface's name."""
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
+        self.tunnel_results: dict[str, TunnelResult] | None = None
+        """The result of each tunnel's probe, by the name of its interface, once they have been sent."""
 
     def afresh(self) -> Node:
         """The same machine, with the same connections and an empty cache."""

@@ -10,10 +10,11 @@ from pyovn.catalogue.hosts import as_similar_name, mapping_fix, missing_bridge, 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.core.value import replace
+from pyovn.diagnostics.doctor import next_hops
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.doctor.services import restart
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of
+from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Finding, NoAnswer, Note, finding_from, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.words import command, nearest, vsctl
@@ -62,18 +63,54 @@ def bridge_vlan(node: Node, bridge: str, localnet: sb.PortBinding) -> int:
     return localnet.tag or next((node.port_of[row.name].tag or 0 for row in node.bridges[bridge] if row.name == name), 0)
 
 
-def _has_address(node: Node, bridge: str) -> bool:
+def has_address(node: Node, bridge: str) -> bool:
     return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
 
 
 def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
     """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use. A bridge with an IP address needs no uplink
-    for untagged frames, because the host may route them. Also check the link that the tunnels use.
+    for untagged frames if the host forwards them. Also check the link that the tunnels use, and that no uplink has an IP address.
     """
     yield from _missing_uplinks(node)
+    yield from _not_forwarding(node)
     if with_underlay:
+        yield from _addresses_on_uplinks(node)
         yield from down_underlay(node, skipped=mapped_bridges(node).values())
     yield from _dropped_vlans(node)
+
+
+def _not_forwarding(node: Node) -> Iterator[Finding]:
+    """The findings if this host is the next hop of its own routers or VMs, and does not forward."""
+    if not any(has_address(node, bridge) for bridge in mapped_bridges(node).values()):
+        return
+    of_routers = (hop for port, localnets in node.gateway_ports for hop in next_hops.of_router(node, port, localnets))
+    for address in sorted({str(hop.address) for hop in (*of_routers, *next_hops.of_vms(node))}):
+        if fault := next_hops.forwarding_fault(node, address, THIS_HOST):
+            yield finding_from(fault)
+
+
+def _addresses_on_uplinks(node: Node) -> Iterator[Finding]:
+    """The findings for addresses that a card has kept when it joined a provider bridge, which takes all its frames. The userspace
+    datapath only reads copies of them.
+    """
+    in_userspace = {row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"}
+    mapped = {bridge for bridge in mapped_bridges(node).values() if bridge in node.bridges}
+    for bridge in sorted(mapped - in_userspace):
+        on_bridge = _global_addresses(node, bridge)
+        for row in uplinks_of(node, bridge):
+            for address in (each for each in _global_addresses(node, row.name) if each not in on_bridge):
+                problem = f"the address {address} is on {row.name}, which is an uplink of the bridge {bridge}, so it is unreachable"
+                evidence = f"the switch takes all frames of {row.name}; only the device {bridge} passes them to this host"
+                further = command("ip", "address", "add", address, "dev", bridge), command("ip", "link", "set", bridge, "up")
+                advice = f"then add the routes of {row.name} to {bridge}, and change the host's network configuration"
+                shell = "".join(f" && {each}" for each in further)
+                yield Finding(problem, evidence, command("ip", "address", "del", address, "dev", row.name, shell=shell, advice=advice))
+
+
+def _global_addresses(node: Node, device: str) -> list[str]:
+    """A device's addresses with their prefix lengths, without those that it has configured by itself from router advertisements."""
+    infos = (info for info in node.devices.get(device, {}).get("addr_info", ()) if info["scope"] == "global")
+    return [f"{info['local']}/{info['prefixlen']}" for info in infos if not (":" in info["local"] and info.get("dynamic"))]
 
 
 def _dropped_vlans(node: Node) -> Iterator[Finding]:
@@ -88,7 +125,7 @@ def _dropped_vlans(node: Node) -> Iterator[Finding]:
                 bridge = mapped[network_of(localnet)]
                 vlan = bridge_vlan(node, bridge, localnet)
                 if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
-                    vlan or not _has_address(node, bridge)
+                    vlan or not has_address(node, bridge)
                 ):
                     yield bridge, vlan
 
@@ -114,7 +151,7 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
             yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
         findings = list(_down_uplinks(node, bridge))
-        if not uplinks_of(node, bridge) and not _has_address(node, bridge):
+        if not uplinks_of(node, bridge) and not has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
             findings = [
                 Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, _add_uplink(node, bridge))
@@ -129,7 +166,7 @@ def _add_uplink(node: Node, bridge: str) -> str:
     taken = {row.name for rows in node.bridges.values() for row in rows} | {row.get("link") for row in node.devices.values()}
     spare = []
     for name, device in node.devices.items():
-        is_used = name in taken or "master" in device or _has_address(node, name)
+        is_used = name in taken or "master" in device or has_address(node, name)
         if not is_used and "LOWER_UP" in device["flags"] and node.system.exists(f"/sys/class/net/{name}/device"):
             spare.append(name)
     if len(spare) != 1:
@@ -143,7 +180,7 @@ def _may_need(node: Node, network: str, bridge: str) -> bool:
     def is_on_network(localnets: list[sb.PortBinding]) -> bool:
         return network in map(network_of, localnets)
 
-    if any(_has_address(node, name) for name in (bridge, *(row.name for row in node.bridges[bridge]))):
+    if any(has_address(node, name) for name in (bridge, *(row.name for row in node.bridges[bridge]))):
         return True
     try:
         is_bound = any(row.type in ("l2gateway", "external") for row in node.bound_ports)
@@ -157,7 +194,7 @@ def has_live_uplink(node: Node, bridge: str) -> bool:
     """Whether a provider bridge exists, and has an uplink that is up. Without uplinks, an address from which the host routes is enough."""
     if bridge not in node.bridges:
         return False
-    return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else _has_address(node, bridge)
+    return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else has_address(node, bridge)
 
 
 def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import mapped_bridges, underlay_addresses, uplinks_of
 from pyovn.diagnostics.doctor.system import Finding
-from pyovn.diagnostics.doctor.tunnels import UDP_PORTS
+from pyovn.diagnostics.doctor.tunnel_faults import UDP_PORTS
 from pyovn.diagnostics.network.words import command
 from pyovn.openflow.ports import LOCAL
 from pyovn.schemas import vswitch

@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from pyovn.catalogue.evidence import Evidence
-from pyovn.catalogue.fix import as_seen_on
+from pyovn.catalogue.fix import Fix, as_seen_on, command
 from pyovn.diagnostics.database.fetch import PlainFetch
+from pyovn.diagnostics.network.errors import CannotCheck as CannotCheck
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.probe.fault import Fault
+    from pyovn.diagnostics.probe.host import Capture, Pattern, Watched
 
 IpObject: TypeAlias = dict[str, Any]
 """A device or route, as `ip -j` describes it."""
 THIS_HOST = "this host"
 UNUSABLE_TLS_FILES = "cannot load the TLS files"
 """The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
-
-
-class CannotCheck(Exception):
-    """Some input of a check is missing; the text says why."""
 
 
 class NoAnswer(CannotCheck):
@@ -59,6 +60,14 @@ class Finding(NamedTuple):
 def finding_of(fault: Evidence, evidence: str, port: str = "") -> Finding:
     """The finding for a fault of the catalogue."""
     return Finding(fault.sentence, evidence, as_seen_on(THIS_HOST, fault.remedy[0]), port)
+
+
+def finding_from(fault: Fault, *, port: str = "", peer: str = "") -> Finding:
+    """The finding for a fault that loses probes. If no command repairs it, the fix says how to go on."""
+    fix = fault.fix or fault.advice
+    if not isinstance(fix, Fix):
+        fix = command("pyovn", "doctor", "--probe", advice=f"again, after you {fix}")
+    return Finding(fault.problem, fault.evidence, fix, port, peer)
 
 
 class Note(Finding):
@@ -114,8 +123,11 @@ class System(Protocol):
     def certificate_end(self, path: str) -> int:
         """The Unix time at which the first certificate of a PEM file expires."""
 
-    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        """Send an ARP probe or a neighbor solicitation from a device; returns the MAC address that answers, or an empty string."""
+    def capture(self, devices: Collection[Watched], patterns: Collection[Pattern]) -> Capture:
+        """Start to capture the frames that have any of the patterns, in both directions."""
+
+    def moved_mtu(self, device: Watched) -> int:
+        """The MTU of an internal port's device that has been moved to another network namespace."""
 
     def other_end(self, device: str) -> Device:
         """The other end of a veth pair, in whichever network namespace it is."""

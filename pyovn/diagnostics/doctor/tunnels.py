@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Iterator
 
 from pyovn.catalogue.evidence import Row
@@ -18,7 +17,8 @@ from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.services import restart, restart_switch
 from pyovn.diagnostics.doctor.symptoms import Symptom
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, failure_of, finding_of
+from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Finding, IpObject, Note, failure_of, finding_from, finding_of
+from pyovn.diagnostics.doctor.tunnel_faults import UDP_PORTS, firewall_fault, remote_of, route_of, silent
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import atom, called, command, vsctl
@@ -26,9 +26,8 @@ from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
-from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
+from pyovn.schemas.vswitch_settings import HostIds
 
-UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
 _BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
 _INTERCONNECT = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
 MAX_PEERS = 16
@@ -241,7 +240,7 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
             yield Note(f"{gateway} is on standby after a restart", evidence, "ovs-appctl bfd/standby  # on that gateway; it ends by itself")
         elif tunnel.bfd_status.get("state", "up") != "up":
-            yield blocked(tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")._replace(peer=remote_of(tunnel))
+            yield _blocked(node, tunnel)
 
 
 def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
@@ -259,14 +258,11 @@ def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
     return error if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel)) else ""
 
 
-def blocked(tunnel: vswitch.Interface, evidence: str) -> Finding:
-    """The finding for a tunnel that carries nothing."""
-    if InterfaceOptions.remote_name(tunnel.options):
-        problem = f"the tunnel to {remote_of(tunnel)} carries nothing: IPsec is not negotiated, a firewall drops ESP, or that host is down"
-        return Finding(problem, evidence, "ovs-appctl -t ovs-monitor-ipsec tunnels/show  # on both hosts; strongSwan's log has the reason")
-    port = UDP_PORTS[tunnel.type]
-    problem = f"the tunnel to {remote_of(tunnel)} carries nothing: a firewall drops UDP port {port}, or that host is down"
-    return Finding(problem, evidence, f"ovs-ctl --protocol=udp --dport={port} enable-protocol  # on both hosts")
+def _blocked(node: Node, tunnel: vswitch.Interface) -> Finding:
+    """The finding for a tunnel on which BFD is down."""
+    firewalls = (firewall_fault(node, tunnel, THIS_HOST, is_outgoing=is_outgoing) for is_outgoing in (True, False))
+    fault = next(filter(None, firewalls), None) or silent(node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")
+    return finding_from(fault, peer=remote_of(tunnel))
 
 
 def tunnels(node: Node) -> list[vswitch.Interface]:
@@ -275,23 +271,9 @@ def tunnels(node: Node) -> list[vswitch.Interface]:
     return sorted((row for row in interfaces if row.type in UDP_PORTS and parse_address(remote_of(row))), key=remote_of)
 
 
-def remote_of(tunnel: vswitch.Interface) -> str:
-    """The address of a tunnel's other end."""
-    return str(InterfaceOptions.remote_ip(tunnel.options))
-
-
 def overhead(tunnel: vswitch.Interface) -> int:
     """The bytes that a tunnel adds to an IP packet."""
     return tunnel_overhead(tunnel.type, remote_of(tunnel))
-
-
-def route_of(node: Node, tunnel: vswitch.Interface) -> IpObject:
-    """The kernel's route for a tunnel's packets, as `ip -j route get` describes it."""
-    source = InterfaceOptions.local_ip(tunnel.options)
-    routes: list[IpObject] = json.loads(
-        node.output("ip", "-j", "route", "get", remote_of(tunnel), *(("from", source) if parse_address(source) else ()))
-    )
-    return routes[0]
 
 
 def underlay_device(node: Node, tunnel: vswitch.Interface) -> IpObject:

@@ -12,3 +12,7 @@ class ProbeResult(Value, frozen=True):
     """The host on which the command ran."""
     steps: tuple[str, ...] = ()
     """A sentence for each packet that was sent or seen."""
+    wait_on: tuple[str, ...] = ()
+    """The hosts on which `command` can show how far a lost probe gets."""
+    command: str = ""
+    """The command line that waits for this probe on another host."""

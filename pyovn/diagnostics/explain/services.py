@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
@@ -10,20 +11,20 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.groups import single_end
 from pyovn.diagnostics.endpoints.lookup import End, ips_of
-from pyovn.diagnostics.endpoints.names import addresses_of_record, dns_rows
+from pyovn.diagnostics.endpoints.names import addresses_of_record
 from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_above, acl_behind
 from pyovn.diagnostics.explain.dhcp import DHCP_REQUESTS
+from pyovn.diagnostics.explain.dns import Lookup, answer_of, checked_name, lookups
 from pyovn.diagnostics.explain.outdated import outdated
 from pyovn.diagnostics.explain.packet_trace import tables_passed
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.explain.verdict import NO, YES, judged, of_any, verdict_after
+from pyovn.diagnostics.explain.verdict import NO, YES, judged, verdict_after
 from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
@@ -35,21 +36,24 @@ from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.logical.lexer import quote
 from pyovn.northd.problems.dhcp import is_served
 from pyovn.packet.address import link_local
-from pyovn.packet.flow import TCP, UDP
+from pyovn.packet.flow import TCP
 from pyovn.schemas import nb
 
 _METADATA, _METADATA6 = "169.254.169.254", 0xFE80 << 112 | 0xA9FEA9FE
 _HTTP = PacketKind(TCP, CLIENT_PORT, 80)
+_DOMAIN_OPTIONS = ("domain_search_list", "domain_search", "domain_name")
 
 
-def about_service(question: Question, service: str) -> Answer:
-    """The answer for the VM `question.start`."""
+def about_service(question: Question, service: str, name: str = "") -> Answer:
+    """The answer for the VM `question.start`. `name` is that of a DNS query."""
     port = question.start.port
     if port is None or port.kind:
         raise Unclear(f"{service} needs a VM with an ordinary port, and {question.start.name} is none")
     if cause := next(port_faults(question, port), None):
         return _refusal(question, port, service, cause)
-    return {"dhcp": _dhcp, "dns": _dns, "metadata": _metadata}[service](question, port)
+    if service == "dns":
+        return _dns(question, port, name)
+    return {"dhcp": _dhcp, "metadata": _metadata}[service](question, port)
 
 
 def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
@@ -74,8 +78,7 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
     for ipv6 in (False, True):
         addresses = [each for each in ips_of(port) if (":" in each) == ipv6 and each in question.start.addresses]
         if addresses:
-            modes = {row.ipv6_ra_configs.get("address_mode") for row in _router_ports(question, port)}
-            if ipv6 and modes & {"slaac", "dhcpv6_stateless"}:
+            if ipv6 and _advertises_prefix(question, port):
                 gains.append("an IPv6 prefix by router advertisements")
             elif isinstance(lease := _lease(question, port, addresses), Evidence):
                 failures.append(lease)
@@ -91,6 +94,19 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
     ]
     found = _refusal(question, port, "dhcp", first)
     return replace(found, notes=(*found.notes, *(each.sentence for each in others), *([sentence] if gains else [])))
+
+
+def _advertises_prefix(question: Question, port: LogicalPort) -> bool:
+    """Whether the VM makes its IPv6 address from a router advertisement."""
+    return any(row.ipv6_ra_configs.get("address_mode") in ("slaac", "dhcpv6_stateless") for row in _router_ports(question, port))
+
+
+def dhcp_families(question: Question) -> list[bool]:
+    """The address families in which the VM `question.start` needs DHCP: IPv4 (False) and IPv6 (True)."""
+    port = question.start.port
+    assert port is not None
+    families = {":" in address for address in question.start.addresses}
+    return sorted(families - {True} if _advertises_prefix(question, port) else families)
 
 
 def _router_ports(question: Question, port: LogicalPort) -> list[nb.LogicalRouterPort]:
@@ -163,29 +179,39 @@ def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAdd
     return Evidence(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
 
 
-def _dns(question: Question, port: LogicalPort) -> Answer:
-    """Yes if the VM reaches one of its DNS servers."""
-    leases = list(filter(None, (_options(question, port, ipv6=ipv6) for ipv6 in (False, True))))
+def dns_lookups(question: Question, name: str = "") -> list[Lookup]:
+    """A lookup for each DNS server of the VM `question.start`, the best first."""
+    port = question.start.port
+    assert port is not None
+    leases = _leases(question, port)
     listed = [row.options.get("dns_server", "").strip("{}") for row in leases]
     listed += (row.ipv6_ra_configs.get("rdnss", "") for row in _router_ports(question, port))
     if not leases and (cloud := cloud_on_path(question)):
         listed.append(cloud.name_server(question.network))
-    answers = []
-    for address in dict.fromkeys(addresses_of_record(" ".join(listed))):
-        if goal := single_end(question.network, address, question.start):
-            answers.append(decide(replace(question, goal=goal, traffic=PacketKind(UDP, CLIENT_PORT, 53))))
-    if not answers:
-        row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
-        remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=" + Blank("IP")),) if row else ()
-        fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
-        return _refusal(question, port, "dns", Evidence(fact, row, remedy, fate=lost_if(bool(leases))))
-    verdicts = [each.verdict for each in answers]
-    best = answers[verdicts.index(of_any(verdicts))]
-    notes = [f"DNS server {each.destination}: {each.sentence}" for each in answers if each is not best and not each.reached]
-    if not best.reached and any(row.records for row in dns_rows(question.network, port.datapath)):
-        notes.append("OVN may still answer for the names in this switch's DNS records")
-    sentence = f"{best.sentence}, its DNS server" if best.reached else f"for the DNS server {best.destination}, {best.sentence}"
-    return replace(best, sentence=sentence, notes=(*best.notes, *notes))
+    servers = list(dict.fromkeys(addresses_of_record(" ".join(listed))))
+    searched = " ".join(row.options.get(key, "") for row in leases for key in _DOMAIN_OPTIONS)
+    domains = list(dict.fromkeys(each.strip(".") for each in re.findall(r"[\w.-]+", searched.lower())))
+    return lookups(question, servers, domains, name and checked_name(name))
+
+
+def _leases(question: Question, port: LogicalPort) -> list[nb.DHCPOptions]:
+    return list(filter(None, (_options(question, port, ipv6=ipv6) for ipv6 in (False, True))))
+
+
+def _dns(question: Question, port: LogicalPort, name: str) -> Answer:
+    """Yes if the VM reaches one of its DNS servers, or if OVN answers it."""
+    if found := dns_lookups(question, name):
+        return answer_of(found)
+    leases = _leases(question, port)
+    row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
+    remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=" + Blank("IP")),) if row else ()
+    fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
+    return _refusal(question, port, "dns", Evidence(fact, row, remedy, fate=lost_if(bool(leases))))
+
+
+def metadata_request(question: Question) -> Question:
+    """The question about the VM's HTTP request to the metadata service's IPv4 address."""
+    return replace(question, goal=End(_METADATA, _METADATA, None, (_METADATA,)), traffic=_HTTP)
 
 
 def _metadata(question: Question, port: LogicalPort) -> Answer:
@@ -206,7 +232,7 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
     if question.start.family(ipv6=True):
         lost6 = next(_losses(question, port, PortAddress(_METADATA6, True, -1, mac_in(server.addresses)), _HTTP, server), None)
     if has_ipv4:
-        found = decide(replace(question, goal=End(_METADATA, _METADATA, None, (_METADATA,)), traffic=_HTTP))
+        found = decide(metadata_request(question))
         found = replace(found, notes=(*found.notes, f"by IPv6: {lost6.sentence}")) if lost6 and found.reached else found
     elif lost6:
         return _refusal(question, port, "metadata", lost6)

@@ -14,7 +14,8 @@ from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, 
 from pyovn.diagnostics.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime, failure_of
-from pyovn.diagnostics.doctor.tunnels import remote_of, wrong_endpoints
+from pyovn.diagnostics.doctor.tunnel_faults import remote_of
+from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions

@@ -6,7 +6,7 @@ from functools import lru_cache
 
 from pyovn.core.value import Value
 from pyovn.logical.port_security import entries_in_effect
-from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4
+from pyovn.packet.address import format_ipv4, format_ipv6, link_local, parse_ipv4
 from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 from pyovn.packet.flow import SCTP, TCP, UDP
 
@@ -87,6 +87,15 @@ def macs_in(entries: tuple[str, ...]) -> tuple[int, ...]:
     if len(entries) == 1 and (listed := addresses_in(entries)):
         return (listed[0].mac,)
     return tuple(parsed.mac for parsed in parse_address_lists(entries))
+
+
+def address_towards(addresses: tuple[str, ...], neighbor: PortAddress) -> PortAddress | None:
+    """The address from which a port with these `addresses` asks for a neighbor."""
+    own = addresses_in(addresses)
+    in_family = [each for each in own if each.ipv6 == neighbor.ipv6]
+    if neighbor.ipv6 and own and not any(each.covers(neighbor) for each in in_family):
+        return PortAddress(link_local(own[0].mac), True, -1, own[0].mac)
+    return max(in_family, key=lambda each: each.covers(neighbor), default=None)
 
 
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")

@@ -1,4 +1,4 @@
-"""The errors for a question that cannot be understood."""
+"""The errors for a question that cannot be understood, and for a host that cannot be examined."""
 
 from __future__ import annotations
 
@@ -9,3 +9,7 @@ class Unclear(Exception):
 
 class Ambiguous(Unclear):
     """A name or an address has several meanings."""
+
+
+class CannotCheck(Exception):
+    """Some input of a check is missing; the text says why."""

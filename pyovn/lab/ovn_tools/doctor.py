@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyovn.cli import doctor as command_line
@@ -10,7 +10,10 @@ from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.database.fetch import PlainFetch
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
+from pyovn.diagnostics.probe.host import Pattern, Watched
+from pyovn.lab.devices import FORWARDING
 from pyovn.lab.node import Node
+from pyovn.lab.ovn_tools.probe_capture import NodeCapture, device_of
 from pyovn.lab.ovn_tools.run import NodeRun
 
 if TYPE_CHECKING:
@@ -18,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class NodeSystem:
-    """The `System` interface of `pyovn doctor` on a simulated host. Such a host has no certificates and cannot send ARP probes."""
+    """The `System` interface of `pyovn doctor` on a simulated host. Such a host has no certificates."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -53,6 +56,8 @@ class NodeSystem:
         return [Exit(outcome.status, outcome.err.strip().partition("\n")[0]) for outcome in outcomes]
 
     def read(self, path: str) -> str:
+        if path.startswith("/proc/sys/net/ipv") and "forward" in path:
+            return self.run("sysctl", "-n", FORWARDING[6 if path.startswith("/proc/sys/net/ipv6") else 4])
         return self.run("cat", path)
 
     def exists(self, path: str) -> bool:
@@ -63,8 +68,11 @@ class NodeSystem:
     def certificate_end(self, path: str) -> int:
         raise CannotCheck("a simulated host has no certificates")
 
-    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        raise CannotCheck("a simulated host cannot send ARP probes")
+    def capture(self, devices: Collection[Watched], patterns: Collection[Pattern]) -> NodeCapture:
+        return NodeCapture(self._node, devices, patterns)
+
+    def moved_mtu(self, device: Watched) -> int:
+        return device_of(self._node, device).mtu
 
     def other_end(self, device: str) -> Device:
         """See `System`. IP addresses are left out."""

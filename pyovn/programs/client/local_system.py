@@ -5,35 +5,31 @@ from __future__ import annotations
 import math
 import os
 import re
-import socket
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing, suppress
-from functools import partial
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing
+from functools import cached_property, partial
 from ipaddress import ip_address
 from queue import Empty, SimpleQueue
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.paths import paths_of
 from pyovn.diagnostics.database.fetch import PlainFetch
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime, Refused, UnreadableFile
-from pyovn.packet import arp, ethernet, icmp6, ipv6
-from pyovn.packet.address import format_mac, link_local
-from pyovn.packet.flow import ETH_ARP, ETH_IPV6
-from pyovn.packet.malformed import Malformed
 from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.runtime.process.pidfile import holder_of
 
+if TYPE_CHECKING:
+    from pyovn.diagnostics.probe.host import Capture, Pattern, Watched
+    from pyovn.programs.client.packet_capture import DeviceFinder
+
 _Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectError)
-_ALL_PROTOCOLS = 3
-_SOLICITED_NODE, _SOLICITED_MAC = 0xFF0200000000000000000001FF << 24, 0x3333FF << 24
-ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
 
 def _connect_to_daemon(daemon: str) -> blocking.BlockingClient:
@@ -172,20 +168,20 @@ class LocalSystem:
         except OSError as error:
             raise CannotCheck(str(error)) from None
 
-    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        """See `System`."""
-        request, sender_of = (_solicitation, _advertiser) if ":" in address else (_arp_probe, _arp_sender)
-        wanted = int(ip_address(address))
-        try:
-            # Bind to all protocols, because a socket for ARP alone would not see the frames of a device that is attached to an Open
-            # vSwitch bridge.
-            with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as sock:
-                sock.bind((device, _ALL_PROTOCOLS))
-                frame = request(int.from_bytes(sock.getsockname()[4]), wanted)
-                tagged = frame[:12] + (b"\x81\x00" + vlan.to_bytes(2) if vlan else b"") + frame[12:]
-                return next(filter(None, (_ask(sock, tagged, partial(sender_of, wanted)) for _ in range(ARP_TRIES))), "")
-        except OSError as error:
-            raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
+    @cached_property
+    def _finder(self) -> DeviceFinder:
+        # Imported here, because only probes need this module.
+        from pyovn.programs.client.packet_capture import DeviceFinder
+
+        return DeviceFinder()
+
+    def capture(self, devices: Collection[Watched], patterns: Collection[Pattern]) -> Capture:
+        from pyovn.programs.client.packet_capture import PacketCapture
+
+        return PacketCapture(self._finder, devices, patterns)
+
+    def moved_mtu(self, device: Watched) -> int:
+        return self._finder.mtu(device)
 
     def other_end(self, device: str) -> Device:
         # Imported here, because `pyovn why` must start quickly and seldom needs this module.
@@ -243,52 +239,3 @@ def _load_tls_files(tls: Mapping[str, str]) -> None:
 def _without_codes(error: str) -> str:
     """An error of OpenSSL without its function, its code and its place in Python's source."""
     return re.sub(r"^(SSL_connect: )?\[.*?\] | \(_ssl\.c:\d+\)$", "", error)
-
-
-def _arp_probe(mac: int, target: int) -> bytes:
-    """An ARP request from 0.0.0.0, which changes no neighbor's cache (RFC 5227, section 2.1.1)."""
-    return ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ETH_ARP, arp.build(arp.Arp(1, mac, 0, 0, target))))
-
-
-def _arp_sender(address: int, frame: bytes) -> bytes:
-    """The MAC address in an ARP reply for `address`; empty for any other frame."""
-    is_reply = int.from_bytes(frame[12:14]) == ETH_ARP and frame[20:22] == b"\0\2" and frame[28:32] == address.to_bytes(4)
-    return frame[22:28] if is_reply else b""
-
-
-def _solicitation(mac: int, target: int) -> bytes:
-    """A neighbor solicitation from the link-local address of `mac`. One from `::` would be answered to all nodes, which could change
-    the routers' MAC bindings.
-    """
-    source, low = link_local(mac), target & 0xFFFFFF
-    asked = icmp6.build_neighbor(icmp6.Neighbor(target, ((icmp6.SOURCE_LINK, mac.to_bytes(6)),)))
-    message = icmp6.build(icmp6.Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, asked), source, _SOLICITED_NODE | low)
-    packet = ipv6.build(ipv6.Ipv6(source, _SOLICITED_NODE | low, icmp6.PROTOCOL, message, hops=255))
-    return ethernet.build(ethernet.Ethernet(_SOLICITED_MAC | low, mac, ETH_IPV6, packet))
-
-
-def _advertiser(address: int, frame: bytes) -> bytes:
-    """The MAC address in a neighbor advertisement for `address`; empty for any other frame."""
-    with suppress(Malformed):
-        if int.from_bytes(frame[12:14]) == ETH_IPV6 and (packet := ipv6.parse(frame[14:])).proto == icmp6.PROTOCOL:
-            message = icmp6.parse(packet.payload)
-            if message.type == icmp6.NEIGHBOR_ADVERT and (neighbor := icmp6.parse_neighbor(message.payload)).target == address:
-                return dict(neighbor.options).get(icmp6.TARGET_LINK, b"")[:6]
-    return b""
-
-
-def _ask(sock: socket.socket, request: bytes, sender_of: Callable[[bytes], bytes]) -> str:
-    """Send a request; returns the first MAC address that `sender_of` finds in a frame, or "" after a time-out. The kernel has already
-    removed the reply's VLAN tag.
-    """
-    sock.send(request)
-    end = time.monotonic() + ARP_WAIT_S
-    while (left := end - time.monotonic()) > 0:
-        sock.settimeout(left)
-        try:
-            mac = sender_of(sock.recv(256))
-        except TimeoutError:
-            break
-        if mac:
-            return format_mac(int.from_bytes(mac))
-    return ""

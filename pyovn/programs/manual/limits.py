@@ -42,6 +42,13 @@ _PARTS = (
         "The log has no history of the hosts. Earlier states are tested without hosts, and then with the present ones. If a change has "
         "unbound a VM's port, the answer is only a list of recent transactions near the path.",
     ),
+    Heading("PYOVN WHY --PROBE"),
+    Entry("Devices", "The sender needs a kernel device, so vhost-user ports cannot send. Replies that a card offloads are not captured."),
+    Entry("IPsec", "Encrypted tunnel packets are not captured, so an answer does not say whether the probe has entered the tunnel."),
+    Entry("Bonds", "No request is sent from the MAC address of a bond's member, so a filter of MAC addresses looks like a dead next hop."),
+    Entry("Zones", "It reads the databases of one availability zone. Give a target in another zone by its address; no host there waits."),
+    Entry("Backends", "Eight source ports are tried, which may miss one of many backends or routes. A ping takes only one of them."),
+    Entry("Services", "It sends no router solicitation, and asks the metadata service only by IPv4."),
     Heading("PYOVN DOCTOR"),
     Entry("Settings", "It reads them from `external_ids`, and ignores `system-id-override` files and settings for one chassis name."),
     Entry("VMs", "It assumes that a VM uses the MTU and routes that DHCP offers."),
@@ -49,8 +56,14 @@ _PARTS = (
     Entry("Central nodes", "One without `ovn-northd` has a fault, unless it is a cluster member."),
     Entry(
         "--probe",
-        "It probes the tunnels and path MTUs of at most 16 peers, and the next hops of 8 gateway ports. A tunnel is probed only if it "
-        "has no BFD and is not flow-based, and if both hosts have a VM on the same routed switch.",
+        "It probes the tunnels and path MTUs of at most 16 peers, the next hops of 8 gateway ports, and 8 gateways that DHCP names. A "
+        "tunnel is probed only if it is not flow-based, if a local VM has a distributed router, and if the other host is in the same "
+        "availability zone and has a port of that router or of its switches.",
+    ),
+    Entry(
+        "Firewalls",
+        "A chain is named only if all rules before its verdict match on addresses, ports, devices and connection states. Of iptables, "
+        "only the table `filter` is read.",
     ),
     Heading("PYOVN OBSERVE"),
     Paragraph("Samples are limited, so that one flood does not hide other senders' drops. Filters apply after these limits."),

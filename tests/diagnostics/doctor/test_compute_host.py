@@ -6,7 +6,7 @@ from io import StringIO
 import pytest
 
 from pyovn.cli import doctor
-from pyovn.diagnostics.doctor import physical, ports, probes
+from pyovn.diagnostics.doctor import next_hop_probes, physical, ports
 from pyovn.diagnostics.doctor.report import result_of
 from pyovn.diagnostics.doctor.system import CannotCheck
 from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, fill, node_with
@@ -41,7 +41,7 @@ def test_host_without_a_segment_gets_all_of_them_as_alternatives():
 
 def test_probe_blames_the_segment_that_the_host_maps():
     with pytest.raises(CannotCheck, match="the physical network seg2 has no working uplink"):
-        probes._uplink(on_segments("seg2:br-ex"), on_segments("").localnets["routed"])
+        next_hop_probes._uplink(on_segments("seg2:br-ex"), None, on_segments("").localnets["routed"])
 
 
 def with_interface(ids, error, devices, state=None, **cached):

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.catalogue.hosts import Host
-from pyovn.diagnostics.doctor import physical, ports, probes, tunnels
+from pyovn.diagnostics.doctor import next_hops, physical, ports, tunnels
 from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck
@@ -84,15 +84,16 @@ def test_internal_port_is_reported_if_its_device_has_an_address_and_is_down(devi
 
 
 @pytest.mark.parametrize("is_static", [False, True])
-def test_only_a_next_hop_without_a_static_mac_binding_has_to_answer(monkeypatch, is_static):
+def test_only_a_next_hop_without_a_static_mac_binding_has_to_answer(is_static):
     state = {
         "Logical_Flow": [{"logical_datapath": ["uuid", "router"], "actions": 'reg0 = 169.254.0.4; outport = "rtoe";'}],
         "Static_MAC_Binding": [{"logical_port": "rtoe", "ip": "169.254.0.4"}] * is_static,
     }
-    node = node_with(state, is_host=False, gateway_ports=[({"datapath": "router", "logical_port": "rtoe"}, [{"datapath": "switch"}])])
-    node.system.ask_for_mac = lambda *_: ""
-    monkeypatch.setattr(probes, "_uplink", lambda *_: ("eth0", 0))
-    assert problems(probes.next_hops, node) == ([] if is_static else ["the next hop 169.254.0.4 of rtoe does not answer"])
+    node = node_with(
+        state, is_host=False, gateway_ports=[({"datapath": "router", "logical_port": "rtoe", "mac": []}, [{"datapath": "switch"}])]
+    )
+    found = [hop.title for hop in next_hops.of_router(node, *node.gateway_ports[0])]
+    assert found == ([] if is_static else ["the next hop 169.254.0.4 of rtoe"])
 
 
 @pytest.mark.parametrize(

@@ -12,12 +12,13 @@ from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.doctor import redundancy
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
-from pyovn.diagnostics.doctor.tunnels import blocked
+from pyovn.diagnostics.doctor.probes import path_mtus, tunnel_traffic
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer, finding_from
+from pyovn.diagnostics.doctor.tunnel_faults import silent
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from pyovn.schemas import vswitch
 from tests.diagnostics.fixes import filled
+from tests.diagnostics.probe.cloud import faults
 from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
@@ -59,6 +60,12 @@ class LabSystem:
         if done.status:
             raise CannotCheck(f"{daemon} is not running")
         return done.out
+
+    def capture(self, devices, patterns):
+        raise CannotCheck("these devices cannot be captured on")
+
+    def moved_mtu(self, device):
+        return 1500
 
     def read(self, path):
         return self.run("text of", path)
@@ -458,8 +465,8 @@ def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
     for host in lab.hosts():
         lab.must(host, f"{SETTING}ovn-encap-type=vxlan")
     lab.wait(1)
-    faults = {line for line in run(LabSystem(lab))[1].splitlines() if line.startswith("fault: ")}
-    assert faults == {
+    found = {line for line in run(LabSystem(lab))[1].splitlines() if line.startswith("fault: ")}
+    assert found == {
         f"fault: {name} has the tunnel key {key}, which is too large for the VXLAN tunnels"
         for name, key in (("switch db", 5000), ("vm3", 3000))
     }
@@ -470,15 +477,14 @@ def test_next_hops_of_both_families_are_probed():
     route = """add Logical_Router_Port r1-outside networks '"2001:db8::1/64"' -- lr-route-add r1 ::/0 2001:db8::fe"""
     lab.must("node1", f"ovn-nbctl {route} -- lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2")
     lab.wait(1)
-    system = LabSystem(lab)
-    system.ask_for_mac = lambda device, vlan, address: ""
-    system.replies["ip -j address"] = json.dumps([{"ifname": name} for name in lab.must("node2", "ovs-vsctl list-ifaces br-ex").split()])
-    found = [finding.problem for finding in next_hops(Node(system, {}, {}))]
+    lab.cable("outside", "down")
+    found = [fault["problem"] for fault in faults(lab, "node2")]
     assert found == [f"the next hop {hop} of r1-outside does not answer" for hop in ("172.16.0.254", "2001:db8::fe")]
 
 
 def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
-    finding = blocked(vswitch.Interface(type="geneve", options={"remote_ip": "192.0.2.2", "remote_name": "host2"}), "no reply")
+    tunnel = vswitch.Interface(type="geneve", options={"remote_ip": "192.0.2.2", "remote_name": "host2"})
+    finding = finding_from(silent(None, tunnel, "no reply"))
     assert "IPsec" in finding.problem and "tunnels/show" in finding.fix and "6081" not in finding.fix
 
 

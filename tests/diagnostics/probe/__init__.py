@@ -1,0 +1,1 @@
+"""Tests of `pyovn why --probe` and `pyovn doctor --probe`."""
