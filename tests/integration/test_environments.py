@@ -35,7 +35,12 @@ test -z "$(find /run -name '*.pid')"
 ! grep -E 'Traceback|[|](ERR|EMER)[|]' /run/*/LOG/*.log
 """
 
-WITHOUT_DESCRIPTORS = "import os\nfor name in ('memfd_create', 'pidfd_open'):\n    vars(os).pop(name, None)\n"
+PORTABLE_PYTHON = """
+import os, socket
+for name in ("memfd_create", "pidfd_open"):
+    vars(os).pop(name, None)
+vars(socket).pop("TCP_NOTSENT_LOWAT", None)
+"""
 
 
 def run_network(*namespaces, programs=Path(sys.executable).parent, **variables):
@@ -52,9 +57,9 @@ def test_network_runs_in_a_user_namespace():
     run_network("--map-root-user")
 
 
-def test_network_runs_without_memfd_create_and_pidfd_open(tmp_path):
+def test_network_runs_without_the_names_that_portable_builds_of_python_lack(tmp_path):
     need("unshare")
-    (tmp_path / "sitecustomize.py").write_text(WITHOUT_DESCRIPTORS)
+    (tmp_path / "sitecustomize.py").write_text(PORTABLE_PYTHON)
     run_network(PYTHONPATH=str(tmp_path))
 
 

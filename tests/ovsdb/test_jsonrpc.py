@@ -79,7 +79,7 @@ def test_framing_time_is_linear_in_the_message_size(piece: bytes) -> None:
 @pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
 def test_deeply_nested_json_is_refused_before_the_message_is_complete(piece):
     with pytest.raises(ProtocolError, match="nesting depth"):
-        check_linear(piece, 20)
+        check_linear(piece, 400)
 
 
 ROUND_TRIPS = [
@@ -105,7 +105,7 @@ NO_MESSAGES = [
     b'{"id":1,"method":"a","params":[\xff]}',
     b'{"id":1,"method":"a","params":["\xff"]}',
     b'{"id":1,}',
-    b'{"id":1,"method":"a","params":' + b"[" * 10_000 + b"]" * 10_000 + b"}",
+    b'{"id":1,"method":"a","params":' + b"[" * 200_000 + b"]" * 200_000 + b"}",
     b'{"a":' * 10_000 + b"1" + b"}" * 10_000,
 ]
 

@@ -341,7 +341,7 @@ def test_inactivity_probe_is_sent_at_its_deadline_despite_float_rounding() -> No
 
 ABUSE = [
     b"nope",
-    b'{"id":1,"method":"transact","params":' + b"[" * 10_000 + b"]" * 10_000 + b"}",
+    b'{"id":1,"method":"transact","params":' + b"[" * 200_000 + b"]" * 200_000 + b"}",
     b'{"id":1,"method":"transact","params":["OVN_Northbound",{"op":' + b'{"op":' * 10_000 + b"1" + b"}" * 10_002 + b"]}",
     b'{"id":1,"method":7}',
     b'{"id":1,"method":"echo","params":["\xff\xfe"]}',

@@ -16,6 +16,8 @@ from pyovn.core.remote import Remote, RemoteError
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.unixsocket import connect_unix
 
+_TCP_NOTSENT_LOWAT = 25
+"""Portable builds of Python, such as conda-forge's, lack this constant."""
 MAX_UNSENT = 256 * 1024
 """The bytes that may wait in the kernel for a TCP peer, also on accepted sockets. With Linux's 4 MB, a peer on a slow link would seem
 silent while it reads, and an inactivity probe would reach it too late.
@@ -79,7 +81,7 @@ def new_socket(family: int) -> socket.socket:
         raise RemoteError(reason_of(error)) from None
     if family != socket.AF_UNIX:
         with contextlib.suppress(OSError):
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT)
+            sock.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, MAX_UNSENT)
     return sock
 
 
