@@ -49,6 +49,8 @@ class Evidence(Value, frozen=True):
     """The fact about the outside that would decide their fate."""
     kind: Kind | None = None
     """The entry of pyovn-checks(7), if a check of the catalogue has found it."""
+    alternatives: tuple[Evidence, ...] = ()
+    """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in this order."""
 
     @property
     def is_lost(self) -> bool:

@@ -244,6 +244,13 @@ def offered(fixes: Sequence[str]) -> tuple[str, ...]:
     return () if has_hopeless_blank or joins_by_guess else tuple(fixes)
 
 
+def labelled(fix: str) -> str:
+    """A fix for an output that has only one line for it: with its guesses as a comment, or empty if it may not be printed."""
+    if not offered([fix]):
+        return ""
+    return "  # ".join([fix, *guesses_of([fix])])
+
+
 def is_testable(fixes: Sequence[str]) -> bool:
     """Whether there are commands, and all can be tried on a copy of the databases."""
     return bool(fixes) and all(isinstance(fix, Fix) and fix.is_testable for fix in fixes)

@@ -32,6 +32,12 @@ def unmapped_backend(backend: Backend) -> Evidence:
     return evidence_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
 
 
+def mapped_to_other_port(backend: Backend, named: str) -> Evidence:
+    """The fault of a backend whose entry names a port that does not have its address."""
+    sentence = f"ip_port_mappings has {named} for the backend {backend.address}, whose port is {backend.port}"
+    return evidence_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
+
+
 def unusable_source(backend: Backend, source: str, rival: str) -> Evidence | None:
     """The fault if the probes' `source` is not free. `rival` is a port that needs this address, and loses it to the ARP responder."""
     reason = unanswerable(source, [backend.address], backend.routers)

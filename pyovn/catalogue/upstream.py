@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from enum import Enum
 
 from pyovn.catalogue.hosts import Host, runs_controller
@@ -14,8 +13,6 @@ from pyovn.schemas.nb_settings import GlobalIds, GlobalOptions
 from pyovn.schemas.sb_settings import ChassisConfig
 
 CONTROLLER, NORTHD = "ovn-controller", "ovn-northd"
-NAMED = re.compile(r'"(?:[^"\\]|\\.)*"|([$@])([\w.]+)')
-"""Finds `$address_set` and `@port_group` references. Quoted strings are matched too, only so that their contents are skipped."""
 
 
 class Difference(Enum):

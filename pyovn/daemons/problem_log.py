@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable
 
+from pyovn.catalogue.fix import labelled
 from pyovn.core.machine import NEVER
 from pyovn.northd.flow import Problem
 
@@ -36,7 +37,7 @@ class ProblemLog:
             return
         is_first = not self._warned
         for problem in [problem for problem, time in self._warn_at.items() if time <= now]:
-            log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
+            log.warning("%s", "; ".join(filter(None, [problem.text, labelled(problem.remedy)])))
             del self._warn_at[problem]
             self._warned.add(problem)
         if is_first:

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from sys import _getframe
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from pyovn import forward
 from pyovn.northd.pipeline import Stage
+
+if TYPE_CHECKING:
+    from pyovn.catalogue.evidence import Row
 
 NEXT = "next;"
 DROP = "drop;"
@@ -70,6 +74,10 @@ class Problem(NamedTuple):
     """The problem is only a warning: the row is valid, but has no effect yet, or none with upstream's programs."""
     unknown: str = ""
     """The key or value, if the only mistake is that this release does not know it."""
+    column: str = ""
+    """The column that is wrong, if it is a single one."""
+    blamed: Row | None = None
+    """The row that has to change, if that is another one."""
 
     @property
     def text(self) -> str:
@@ -87,3 +95,6 @@ _ESCAPES = str.maketrans({
     '"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t", "\r": "\\r", "\b": "\\b", "\f": "\\f",
     **{chr(code): f"\\u{code:04x}" for code in range(32) if chr(code) not in "\n\t\r\b\f"},
 })  # fmt: skip
+
+
+forward(__name__, nbctl="pyovn.catalogue.fix:nbctl")

@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.space import subtract
 from pyovn.diagnostics.reach.traffic import parse_traffic
 from tests.clouds.machines import Machine
 from tests.clouds.probes import probe
+from tests.diagnostics.fixes import filled as with_proposed_values
 from tests.waiting import eventually
 
 OTHER_TRAFFIC = ("tcp/8081", "udp/5001")
@@ -48,7 +49,7 @@ class Operator:
     def apply(self, answer, on=None, **placeholders):
         """Run the commands of an answer: the cloud's, or those for the host `on`."""
         assert answer["remedy"]
-        for command in answer["remedy"]:
+        for command in map(with_proposed_values, answer["remedy"]):
             filled = re.sub(r"\b[A-Z_]+\b", lambda found: placeholders.get(found[0], found[0]), command)
             (on.sh if on else self._run)(filled)
 

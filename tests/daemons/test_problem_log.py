@@ -23,17 +23,17 @@ def test_row_that_is_completed_soon_gets_no_warning(caplog):
     network = network_with_half_a_link(caplog)
     network.must("central", "ovn-nbctl lrp-add gw gw-net 02:00:00:00:00:01 10.0.0.1/24")
     network.wait(2 * GRACE_S)
-    assert levels_of(caplog, "names no router port") == ["INFO"]
+    assert levels_of(caplog, "there is no router port") == ["INFO"]
     assert levels_of(caplog, "ovn-nbctl problems") == []
 
 
 def test_lasting_problem_gets_one_warning_with_its_fix(caplog):
     network = network_with_half_a_link(caplog)
     network.wait(GRACE_S)
-    assert levels_of(caplog, "options:router-port=PORT") == ["WARNING"]
+    assert levels_of(caplog, "lrp-add ROUTER gw-net") == ["WARNING"]
     network.must("central", "ovn-nbctl ls-add other")
     network.wait(2 * GRACE_S)
-    assert levels_of(caplog, "names no router port") == ["INFO", "WARNING"]
+    assert levels_of(caplog, "there is no router port") == ["INFO", "WARNING"]
     assert levels_of(caplog, "ovn-nbctl problems") == ["WARNING"]
 
 
@@ -41,4 +41,4 @@ def test_paused_instance_does_not_warn(caplog):
     network = network_with_half_a_link(caplog)
     network.must("central", "ovn-appctl -t ovn-northd pause; ovn-nbctl lsp-del net-gw")
     network.wait(2 * GRACE_S)
-    assert levels_of(caplog, "names no router port") == ["INFO"]
+    assert levels_of(caplog, "there is no router port") == ["INFO"]

@@ -10,6 +10,6 @@ from pyovn.cli.nbctl import PROGRAM
 
 def can_be_typed(remedy: str) -> bool:
     """Whether a remedy is an ovn-nbctl command. Raises if its syntax is invalid."""
-    program, *words = split(remedy)
+    program, *words = split(remedy, comments=True)
     parse(PROGRAM, words)
     return program == PROGRAM.name

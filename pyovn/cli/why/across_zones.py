@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
-from pyovn.catalogue.fix import is_testable
+from pyovn.catalogue.evidence import Evidence
 from pyovn.cli.why.early_verdict import EarlyVerdict
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.remedy import ONLY_THIS_ZONE, tried
+from pyovn.cli.why.remedy import ONLY_THIS_ZONE
+from pyovn.cli.why.repair import Copy, repaired
 from pyovn.cli.why.replies import about_groups, answer_to, reply_for
 from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
@@ -51,20 +52,41 @@ def answer_across(
     if found is None:
         return None
     zone, first = network.zone_of(found), network.localized(found)
-    if not is_testable(first.remedy) or "no-preview" in options:
+    first = _with_leads_in_zone(network, found, first)
+    if not first.needs_copy or "no-preview" in options:
         return first
     announce(first)
     progress(COPYING)
     copy = network.copy_of(zone)
 
-    def ask(on_hosts: bool) -> Answer:
+    def ask(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
         changed = network.after(zone, copy)
-        again = answer_to(changed, words, [] if on_hosts else ["no-hosts"], (), needs_every_path=bool(copy.rows) and not on_hosts)
+        again = answer_to(
+            changed, words, [] if on_hosts else ["no-hosts"], (), needs_every_path=bool(copy.rows) and not on_hosts, needs_cause=needs_cause
+        )
         again = changed.localized(again) if again else first
         return again if again.zone in ("", first.zone) else replace(again, sentence=f"in zone {again.zone}, {again.sentence}", remedy=())
 
-    limits = None if "preview" in options else MAX_STEPS, sys.maxsize if "all" in options else MAX_NAMES
-    tested = tried(first, copy, ask, on_hosts="no-hosts" not in options, max_steps=limits[0], max_names=limits[1], progress=progress)
+    max_steps = None if "preview" in options else MAX_STEPS
+    max_names = sys.maxsize if "all" in options else MAX_NAMES
+    tested = repaired(first, Copy(copy, ask, "no-hosts" not in options, max_steps, max_names, progress))
     if not (network.joined and tested.effect):
         return tested
     return replace(tested, effect=f"{tested.effect.removesuffix(ONLY_THIS_ZONE)}; other traffic was compared only in zone {zone.name}")
+
+
+def _with_leads_in_zone(network: ZoneNetwork, found: Answer, localized: Answer) -> Answer:
+    """The localized answer with those of its leads that are in the zone of its copy, and have the names of that zone."""
+    if localized.leads is None or network.joined is None:
+        return localized
+    zone = network.zone_of(found)
+
+    def in_zone(leads: tuple[Evidence, ...]) -> Iterator[Evidence]:
+        for lead in leads:
+            if network.joined and network.zone_of(replace(found, row=lead.row)) is zone:
+                yield replace(lead, remedy=tuple(network.joined.in_zone(zone, fix) for fix in lead.remedy))
+
+    leads = localized.leads
+    return replace(
+        localized, leads=replace(leads, alternatives=tuple(in_zone(leads.alternatives)), removals=tuple(in_zone(leads.removals)))
+    )

@@ -54,6 +54,7 @@ OPTIONS
   --pipeline          also send the packet through a copy of the hosts' ovn-controller and switch
   --history[=FILE]    find the northbound transaction that broke the connection, in the log
                       of the database's file (default: that of --nb, or of the local server)
+  --no-history        do not look into that log if the rows show no certain fix
   --backup=FILE       like --history, and compare with this older backup if the log is too short
   --direct            read the databases instead of asking the local ovn-northd
 {OPTIONS_HELP}
@@ -67,7 +68,7 @@ INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_s
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    options = "from= to= packets pipeline direct preview no-preview history? backup= probe size="
+    options = "from= to= packets pipeline direct preview no-preview no-history history? backup= probe size="
     return QuestionRun(env, out, err, connect, host).run("pyovn why", options, argv, _why)
 
 
@@ -138,25 +139,29 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
             return pair or result or about_groups(network, words, options)
 
         result = call.settled(call.network(), ask)
-    return int(result[0]), result[1]
+    status, output = int(result[0]), result[1]
+    if list(result[3:]) == [True] and not options.keys() & {"no-preview", "no-history"}:
+        verdict.announce(output)
+        output = _from_log(call, words, interfaces) or output
+    return status, output
+
+
+def _from_log(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:
+    reach_packages()
+    from pyovn.cli.why.history import from_log
+
+    return from_log(call, words, interfaces, _adding_local_faults(call, interfaces))
 
 
 def _one_packet(call: QuestionRun, words: list[str]) -> int:
     reach_packages()
-    from functools import cache
 
     from pyovn.cli.why import probing
 
     probing.check_options(call)
     lacks_northbound = "probe" in call.options and probing.use_database_of_host(call)
     interfaces = [] if "no-hosts" in call.options else _interfaces(call)
-    faults = cache(lambda: _local_faults(call, as_host=bool(interfaces)))
-
-    def add_local_faults(found: Answer) -> Answer:
-        add = faults()
-        return add(found) if add else found
-
-    return probing.run(call, words, interfaces, add_local_faults, lacks_northbound=lacks_northbound)
+    return probing.run(call, words, interfaces, _adding_local_faults(call, interfaces), lacks_northbound=lacks_northbound)
 
 
 def _across_zones(call: QuestionRun, words: list[str]) -> int:
@@ -173,11 +178,20 @@ def _history(call: QuestionRun, words: list[str], interfaces: list[dict[str, obj
     reach_packages()
     from pyovn.cli.why import history
 
+    return history.run(call, words, interfaces, _adding_local_faults(call, interfaces))
+
+
+def _adding_local_faults(call: QuestionRun, interfaces: list[dict[str, object]]) -> Callable[[Answer], Answer]:
+    """A function that adds this machine's faults to an answer. It examines the machine at its first use."""
+    from functools import cache
+
+    faults = cache(lambda: _local_faults(call, as_host=bool(interfaces)))
+
     def add_local_faults(found: Answer) -> Answer:
-        add = _local_faults(call, as_host=bool(interfaces))
+        add = faults()
         return add(found) if add else found
 
-    return history.run(call, words, interfaces, add_local_faults)
+    return add_local_faults
 
 
 def _request(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:

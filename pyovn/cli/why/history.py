@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import count
 
+from pyovn.catalogue.fix import is_certain, is_testable, notes_of
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.copies import rows_without_flows, scratch, without_flows
-from pyovn.cli.why.history_log import Log, find_log
-from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, time_of, transaction_of
+from pyovn.cli.why.history_log import Log, find_log, usual_log
+from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, row_of, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix, with_untested_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.remedy import patch_behind
-from pyovn.cli.why.replies import SERVICES, answer_to
+from pyovn.cli.why.replies import SERVICES, answer_to, pair_answer
 from pyovn.cli.why.side_effects import ALSO_RESTORES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
@@ -24,7 +25,7 @@ from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.endpoints.lookup import INTERNET, unknown_name
 from pyovn.diagnostics.explain.answer import is_one_kind, traffic_of
-from pyovn.diagnostics.explain.result import Answer, Verdict
+from pyovn.diagnostics.explain.result import Answer, Leads, Verdict
 from pyovn.diagnostics.history.reactions import INTERCONNECTION, NORTHD, daemon_of, trigger_of
 from pyovn.diagnostics.history.rows import Rows
 from pyovn.diagnostics.history.search import Finding, Search
@@ -44,13 +45,20 @@ ONE_PACKET = "--history needs two single endpoints and one kind of packet"
 PASSES = "the traffic passes now, so no earlier state was searched"
 IN_ZONE = "the traffic passes as far as this availability zone shows"
 RECENT = 3
+MAX_RECENT_STATES = 8
+"""The number of earlier states that `pyovn why` tests without `--history`."""
 ORIGINS = {NORTHD: "check the BFD peer, and the way to it", INTERCONNECTION: "search the history of the other availability zone"}
 
 
 class _Inquiry:
     """One question, in the present network and in its earlier states."""
 
-    def __init__(self, call: QuestionRun, words: Sequence[str], log: Log) -> None:
+    def __init__(
+        self, call: QuestionRun, words: Sequence[str], log: Log, positions: Sequence[int] = (), leads: Leads | None = None
+    ) -> None:
+        """A short search has the `positions` to begin with, and the `leads` of the present answer."""
+        self._positions = positions
+        self._leads = leads
         self.call, self.log, self._tests = call, log, count(1)
         self._holders: dict[str, str] = {}
         self._interfaces: Sequence[vswitch.Interface] = ()
@@ -76,12 +84,15 @@ class _Inquiry:
 
         def test(rows: Rows) -> Outcome:
             self.call.host.progress(f"searching {counted(self.log.timeline.end, 'transaction')}: test {next(self._tests)}")
-            return trial.outcome(rows)
+            outcome = trial.outcome(rows)
+            if self._leads and outcome.answer and self._leads.misses_target(outcome.answer):
+                return outcome._replace(grade=Grade.NO)
+            return outcome
 
         northbound = scratch(nb, (Change(*key, None, row) for key, row in present.items()))
         preview = Preview(northbound, scratch(sb, southbound), outside=outside)
         trial = Trial(preview, present, ask, self._holders, former_names(self.log.commits))
-        return Search(self.log.timeline, test, self.words[:2]), trial
+        return Search(self.log.timeline, test, self.words[:2], self._positions), trial
 
     def history(self, search: Search, result: str, *notes: str) -> History:
         log = self.log
@@ -102,6 +113,8 @@ class _Inquiry:
             notes.append("the first cause no longer matters, but the connection has stayed broken")
         causes = tuple(transaction_of(cause.commit, edit_lines(cause.difference)) for cause in finding.causes)
         history = replace(self.history(search, "found", *notes), causes=causes, is_latest=not untested)
+        lasting = next(cause for cause in finding.causes if not cause.is_repaired)
+        history = replace(history, row=row_of(lasting.difference) if lasting.difference.edits else None)
         history = replace(history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else "")
         if daemon := daemon_of(finding.causes[0]):
             return self._with_trigger(history, finding, daemon)
@@ -218,6 +231,48 @@ def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[st
         head = [_headline(now), ""] if history.causes else answer_lines(answer)
         call.out.write(as_text([*head, *history_lines(history, everything="all" in call.options)]))
     return WRONG if not answer.certain else YES if answer.reached else NO
+
+
+def from_log(call: QuestionRun, words: Sequence[str], local_rows: Sequence[Mapping[str, object]], amend: Callable[[Answer], Answer]) -> str:
+    """The output for a negative answer, with the row and the fix of the recent transaction that has caused it. Empty if there is no log,
+    or if a short search finds nothing.
+    """
+    # A server may have closed an idle connection while the fix was tested.
+    call.close()
+    try:
+        return _from_log(call, words, typed_rows(vswitch.Interface, local_rows), amend)
+    except (Unclear, Unreachable):
+        return ""
+
+
+def _from_log(call: QuestionRun, words: Sequence[str], interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> str:
+    log = usual_log(call)
+    if log is None or not log.timeline.end:
+        return ""
+    network = call.network()
+    answer = pair_answer(network, words, call.options, interfaces)
+    if answer is None or answer.leads is None:
+        return ""
+    positions = Suspects(log.timeline, words[:2], answer).recent_positions(log.timeline.commits, MAX_RECENT_STATES)
+    if not positions:
+        return ""
+    shown = amend(answer if "json" in call.options else readable_answer(network, answer))
+    _, history = _examined(_Inquiry(call, words, log, positions, answer.leads), interfaces, amend)
+    # A command that rests on a guess is still of more use than advice.
+    if history.result != "found" or (is_testable(answer.remedy) and not is_certain(history.remedy)):
+        return ""
+    return _with_logged_cause(shown, history, call.options)
+
+
+def _with_logged_cause(answer: Answer, history: History, options: Collection[str]) -> str:
+    """The output for an answer whose row and fix come from its history."""
+    notes = tuple(note for note in answer.notes if note not in notes_of(answer.remedy))
+    answer = replace(answer, row=history.row or answer.row, notes=notes, remedy=(), advice=(), owner=())
+    if "json" not in options:
+        return as_text([*answer_lines(answer), *history_lines(history, everything="all" in options)])
+    answer = replace(answer, remedy=history.remedy, advice=history.advice, owner=history.owner)
+    answer = replace(answer, effect=history.effect, opens=history.opens, closes=history.closes)
+    return as_json(fields_of(answer) | fields_of(WithHistory(history)))
 
 
 def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, History]:

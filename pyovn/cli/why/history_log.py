@@ -72,6 +72,16 @@ def find_log(call: QuestionRun) -> Log:
     )
 
 
+def usual_log(call: QuestionRun) -> Log | None:
+    """Like `find_log` without options. It returns None if there is no log, and then has not read the server's rows."""
+    remote = call.remote(NORTHBOUND)
+    for file in [remote] if is_file(remote) else dict.fromkeys(_usual_files(call)):
+        with suppress(CommandError, Unreachable):
+            log = _read(call, file)
+            return log if is_file(remote) else _continued(log, state_of(without_flows(call.open(NORTHBOUND).client, nb)), remote)
+    return None
+
+
 def _usual_files(call: QuestionRun) -> Iterator[str]:
     """The files on the command lines of the local servers, and then the usual places."""
     if system := call.host.system():

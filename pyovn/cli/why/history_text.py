@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
+from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fix import guesses_of
 from pyovn.cli.row_changes import change_lines, row_title
 from pyovn.core.listing import counted
 from pyovn.core.value import Value
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.history.edits import Edit, reverted
-from pyovn.diagnostics.history.rows import Key, Rows, parents, references
+from pyovn.diagnostics.history.rows import Key, Rows, name_of, parents, references
 from pyovn.diagnostics.history.search import Difference
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replaced
@@ -71,13 +73,15 @@ class History(Value, frozen=True):
     """The other traffic that the remedy blocks."""
     notes: tuple[str, ...] = ()
     """Further findings, and the limits of the search."""
+    row: Row | None = None
+    """The row that the first cause has changed, or that holds the row which it has inserted or deleted."""
 
 
 class WithHistory(Value, frozen=True):
     """The key that `--history` adds to the JSON of an answer."""
 
     history: History
-    """Only with `--history`: the result of the search."""
+    """The result of the search in the log. It is present with `--history`, and if the log has explained a *no* without that option."""
 
 
 def transaction_of(commit: PastCommit | None, changes: tuple[str, ...] = ()) -> Transaction:
@@ -103,6 +107,14 @@ def edit_lines(difference: Difference) -> tuple[str, ...]:
         (line,) = change_lines([Change(*key, without.get(key, older[key]), newer[key])])
         lines.append(f"{line}, in {row_title((older | newer)[holders[key]])}" if key in holders else line)
     return tuple(lines)
+
+
+def row_of(difference: Difference) -> Row:
+    """The row and the column of the first edit. For an inserted or deleted row that is no root, that is the row which holds it."""
+    older, newer, edits, _ = difference
+    (table, uuid), column, _ = edits[0]
+    row = newer.get((table, uuid)) or older[table, uuid]
+    return Row(table.__table__, name_of(row) or uuid[:8], column, uuid)
 
 
 def _whole_row(key: Key, older: Rows, newer: Rows) -> str:
@@ -150,6 +162,7 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
         ("after", (history.after,)),
         ("owner", history.owner),
         ("fix", history.remedy),
+        ("guess", guesses_of(history.remedy)),
         ("change", history.advice),
         ("effect", (history.effect,)),
         ("opens", some(history.opens)),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from pyovn.catalogue.fix import Fix
 from pyovn.cli import undo
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.grammar import TLS
@@ -50,7 +51,9 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
     others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
     others -= sum(len(cause.difference.edits) for cause in causes)
     effect = "the traffic passes in a test copy of the network" if after.grade is Grade.YES else _short_of_yes(after)
-    effect += f"; it also reverts {counted(others, 'other change')}, which --dry-run shows" if others > 0 else ""
+    if others > 0:
+        effect += f"; it also reverts {counted(others, 'other change')}, which --dry-run shows"
+        line = line.but(guess="it is a guess that the other changes are not needed")
     return _with_side_effects(replace(history, remedy=(line,), effect=effect), call, trial)
 
 
@@ -99,7 +102,7 @@ def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> His
     return history
 
 
-def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> str:
+def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> Fix:
     # `pyovn undo` cannot read a file in an archive. The server's own file has the same transactions.
     is_collected = call.northbound_source is not None
     options = [] if is_collected or log.file == default_file(call) else [f"--file={log.file}"]

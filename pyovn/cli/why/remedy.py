@@ -76,13 +76,13 @@ def tried(
         delay = f"the northbound database already allows it, but {NOT_COMPILED}"
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
         notes = (delay, *(note for note in original.notes if note not in obsolete))
-        return replace(original, row=None, remedy=(), owner=(), notes=notes)
+        return replace(original, row=None, remedy=(), owner=(), notes=notes, leads=None)
     is_of_hosts = on_hosts and not (original.row and original.row.table == "ACL") and _always_passes(ask(False))
     commands, after, error, assumed = list[str](), original, "", list[str]()
     while not error and is_testable(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
         progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
-        error = _apply(after.remedy, preview)
+        error = apply_fixes(after.remedy, preview)
         if preview.pass_health_checks():
             assumed.append("the backends pass their health checks")
         if preview.claim_gateway_ports():
@@ -112,7 +112,7 @@ def tried(
     if preview.newer_release:
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
     progress(f"{TESTING}: looking for other traffic that it opens or closes")
-    return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
+    return with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
 
 
 def patch_behind(answer: Answer) -> str:
@@ -133,17 +133,17 @@ def _success(after: Answer, assumed: Sequence[str]) -> str:
         effect += ", but perhaps not through every backend or route"
     if not after.certain:
         effect += f", but that is not certain: {after.notes[-1]}"
-    return effect + OTHER_ZONE if OTHER_ZONE in after.sentence else effect
+    return effect + OTHER_ZONE if after.leaves_zone else effect
 
 
 def _withheld(found: Answer, effect: str) -> Answer:
     """The answer with advice in place of the commands that have failed their test."""
     commands = " and ".join(f"`{each}`" for each in found.remedy)
     advice = f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
-    return replace(found, remedy=(), advice=(*found.advice, advice), effect=effect)
+    return replace(found, remedy=(), advice=(*found.advice, advice, *found.guesses), effect=effect)
 
 
-def _with_other_traffic(
+def with_other_traffic(
     found: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
 ) -> Answer:
     """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and after the fix."""
@@ -183,12 +183,14 @@ def _named_servers(preview: Preview) -> tuple[str, ...]:
     return tuple(each for each in sorted(found) if not is_private(each) and not owners(network, each))
 
 
-def _apply(remedy: Sequence[str], preview: Preview) -> str:
+def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
     """Write the rows that the commands would cause. Returns the error, if there is one."""
     output = StringIO()
     for each in remedy:
         assert isinstance(each, Fix)
-        if each.change and nbctl.run(list(each.change), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)):
+        if each.change and nbctl.run(
+            list(map(str, each.change)), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)
+        ):
             return output.getvalue().splitlines()[-1]
     return ""
 

@@ -6,7 +6,6 @@ import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyovn.catalogue.fix import is_testable
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import COPYING, MAX_NAMES, answer_lines, as_json, as_text, table_lines
@@ -37,6 +36,8 @@ class Reply(NamedTuple):
     output: str
     is_final: bool = True
     """False if the fix still has to be tested."""
+    may_be_in_log: bool = False
+    """Whether the database's log could show a better cause."""
 
 
 def _status(verdict: Verdict) -> int:
@@ -51,6 +52,7 @@ def answer_to(
     *,
     may_use_twin: bool = True,
     needs_every_path: bool = False,
+    needs_cause: bool = True,
 ) -> Answer | None:
     """The answer to a question about one packet or one service. None if the question is broader."""
     is_name_query = len(words) == 3 and words[1] == "dns" and not is_name(network, "dns")
@@ -62,7 +64,7 @@ def answer_to(
         network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces, needs_every_path=needs_every_path
     )
     question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
-    question = replace(question, tests_fix="no-preview" not in options)
+    question = replace(question, tests_fix="no-preview" not in options, needs_cause=needs_cause)
     if is_name_query or (len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1])):
         from pyovn.diagnostics.explain.services import about_service
 
@@ -82,6 +84,18 @@ def answer_to(
 
         decision = replace(decision, passes=passing(question))
     return decision
+
+
+def pair_answer(
+    network: ReadNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    interfaces: Sequence[vswitch.Interface],
+    *,
+    may_use_twin: bool = True,
+) -> Answer | None:
+    """Like `answer_to`, but an end may also be a VM of this host whose port does not exist."""
+    return answer_to(network, words, options, interfaces, may_use_twin=may_use_twin) or _without_port(network, words, interfaces)
 
 
 def _without_port(network: ReadNetwork, words: Sequence[str], interfaces: Sequence[vswitch.Interface]) -> Answer | None:
@@ -104,19 +118,19 @@ def _tested(
     progress: Callable[[str], None],
 ) -> Answer:
     from pyovn.cli.why.preview import MAX_STEPS
-    from pyovn.cli.why.remedy import tried
+    from pyovn.cli.why.repair import Copy, repaired
 
-    def ask(on_hosts: bool) -> Answer:
+    def ask(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
         northbound, southbound = preview.fetches
         network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
         if not on_hosts:
-            return answer_to(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
-        is_thorough = bool(preview.rows) and ("preview" in options or "pipeline" in options)
-        return answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces) or decision
+            return answer_to(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows), needs_cause=needs_cause) or decision
+        is_thorough = needs_cause and bool(preview.rows) and ("preview" in options or "pipeline" in options)
+        return answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces, needs_cause=needs_cause) or decision
 
     max_steps = None if "preview" in options else MAX_STEPS
     max_names = sys.maxsize if "all" in options else MAX_NAMES
-    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=max_steps, max_names=max_names, progress=progress)
+    return repaired(decision, Copy(preview, ask, "no-hosts" not in options, max_steps, max_names, progress))
 
 
 def reply_for(
@@ -128,9 +142,11 @@ def reply_for(
     last_resort: str = SEARCH_HISTORY,
 ) -> Reply:
     found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
-    if found.verdict is not Verdict.YES and not (found.remedy or found.advice):
+    if found.verdict is not Verdict.YES and not (found.remedy or found.advice or found.suggestion):
         found = replace(found, advice=(CHECK_HOSTS if found.reached else last_resort,))
-    return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
+    return Reply(
+        _status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)), may_be_in_log=found.may_be_in_log
+    )
 
 
 def about_pair(
@@ -152,14 +168,14 @@ def about_pair(
         return reply_for(network, found, options, amend)
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
-    decision = answer_to(network, words, options, interfaces, may_use_twin=copy is not None) or _without_port(network, words, interfaces)
+    decision = pair_answer(network, words, options, interfaces, may_use_twin=copy is not None)
     if decision is None or decision.awaits_twin:
         return None
     untested = reply(decision)
-    if not is_testable(decision.remedy) or "no-preview" in options:
+    if not decision.needs_copy or "no-preview" in options:
         return untested
     if copy is None:
-        return untested._replace(is_final=False)
+        return untested._replace(is_final=False, may_be_in_log=False)
     announce(untested.output)
     server = Sessions() if "no-hosts" in options else sessions(network)
     progress(COPYING)

@@ -78,4 +78,7 @@ def _reply(
     finally:
         # The results and the network form a reference cycle. `ovn-northd` seldom runs the garbage collector, so break the cycle here.
         network.memory.results.clear()
-    return json.dumps(result) if result and not network.differing else ""
+    if result is None or network.differing:
+        return ""
+    # The clients of earlier releases expect three values.
+    return json.dumps(result if result.may_be_in_log else result[:3])

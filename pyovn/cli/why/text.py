@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
+from pyovn.catalogue.evidence import Row
 from pyovn.catalogue.fix import Fix, northbound_changes
 from pyovn.cli.why.scope import scope_lines, table_scope_lines
 from pyovn.core.listing import counted, some_of
@@ -42,7 +43,7 @@ def as_json(answer: object, indent: int | None = 2) -> str:
 
 def is_in_json(field: str) -> bool:
     """False for the abbreviated `*_briefly` fields, and for an internal one."""
-    return not field.endswith("_briefly") and field != "awaits_twin"
+    return not field.endswith("_briefly") and field not in ("awaits_twin", "leads", "is_for_one_family", "leaves_zone")
 
 
 def fields_of(value: Any) -> dict[str, Any]:
@@ -84,9 +85,7 @@ def _details(answer: Answer) -> Iterator[str]:
         "path": [_path(answer.way)],
         "back": [] if is_mirrored else [_path(answer.back)],
         "hosts": answer.pipeline,
-        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"]
-        if answer.row and (answer.advice or not answer.owner)
-        else [],
+        "row": [_row_line(answer.row)] if answer.row and (answer.advice or not answer.owner) else [],
         "zone": [answer.zone],
         "packet": [answer.packet],
         "owner": answer.owner,
@@ -101,6 +100,17 @@ def _details(answer: Answer) -> Iterator[str]:
         "depends": answer.depends,
         "note": [*(f"the path is incomplete: {gap}" for gap in answer.incomplete), *notes],
     }
+    yield from _titled(parts)
+    if removal := answer.suggestion:
+        yield from _titled({"guess": [removal.sentence], "try": removal.commands, "effect": [removal.effect]})
+        yield from _titled({"opens": removal.opens, "closes": removal.closes})
+
+
+def _row_line(row: Row) -> str:
+    return f"{row.table} {row.name}, column {row.column}" if row.column else f"{row.table} {row.name}"
+
+
+def _titled(parts: Mapping[str, Sequence[str]]) -> Iterator[str]:
     for title, lines in parts.items():
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)
 

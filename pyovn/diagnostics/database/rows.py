@@ -60,7 +60,7 @@ class _Lookups:
         return keys
 
 
-def _conditions(table: type[Table], column: str, values: list[Any]) -> list[list[Any]]:
+def conditions_for(table: type[Table], column: str, values: list[Any]) -> list[list[Any]]:
     """The OVSDB condition that selects the rows for each value. For a map, the values are pairs."""
     if not column:
         return [[]]
@@ -117,7 +117,7 @@ class FetchedRows:
             lookups.is_complete = True
             self._file(lookups, whole.found[""].values())
             return lookups
-        for value, rows in zip(missing, self.fetch(table, _conditions(table, column, missing), lookups.columns)):
+        for value, rows in zip(missing, self.fetch(table, conditions_for(table, column, missing), lookups.columns)):
             lookups.found[value] = {row.uuid: row for row in rows}
         return lookups
 

@@ -8,8 +8,8 @@ from enum import Flag, auto
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Fate
-from pyovn.catalogue.fix import Fix
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Fix, labelled
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
@@ -163,12 +163,12 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
     relevant += [fault for fault in faults if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))]
     # Without ovn-northd, the hosts still forward as the southbound database says.
-    notes = (f"{fault.finding.problem}: {fault.finding.fix}" for fault in relevant if not fault.host)
+    notes = (f"{fault.finding.problem}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
     on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: isinstance(fault.finding, Symptom))
     found = judged(replace(answer, notes=(*answer.notes, *notes)), _as_evidence(on_host))
     if on_host and (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
         # The databases show at most that this host is silent, and its own checks show why.
-        return replace(found, remedy=(on_host[0].finding.fix,))
+        return replace(found, row=Row("Chassis", on_host[0].host, ""), remedy=(on_host[0].finding.fix,), leads=None)
     return found
 
 
@@ -195,7 +195,7 @@ def _as_evidence(faults: list[LocalFault]) -> Iterator[Evidence]:
     symptom_misleads = any(fault.check.misleads and isinstance(fault.finding, Symptom) for fault in faults)
     for fault in faults:
         misleads = fault.check.misleads or (symptom_misleads and fault.check.explains_no)
-        sentence = f"on {fault.host}, {fault.finding.problem}: {fault.finding.fix}"
+        sentence = f"on {fault.host}, {fault.finding.problem}: {labelled(fault.finding.fix)}"
         yield Evidence(sentence, fate=Fate.UNKNOWN if misleads else Fate.AT_RISK)
 
 

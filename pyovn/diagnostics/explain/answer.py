@@ -32,12 +32,13 @@ from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.explain.guest_doubts import second_interfaces, sparing_hairpin
+from pyovn.diagnostics.explain.leads import with_leads
 from pyovn.diagnostics.explain.notes import notes
 from pyovn.diagnostics.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Verdict
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Leads, Verdict
 from pyovn.diagnostics.explain.verdict import NO, YES, is_always, judged, of_any, undecided_by, verdict_after
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.provenance import Provenance
@@ -105,7 +106,8 @@ def about_deleted_port(question: Question) -> Answer | None:
         name, _, address = end.name.partition("@")
         if orphaned_interface(question, name) and not is_name(question.network, name):
             found = Answer(question.start.name, question.goal.name, str(question.traffic), "")
-            return with_safe_fix(question, judged(found, [deleted_port(question, name, plain_address(address))]))
+            found = with_safe_fix(question, judged(found, [deleted_port(question, name, plain_address(address))]))
+            return replace(found, leads=Leads())
     return None
 
 
@@ -122,7 +124,7 @@ def decide(question: Question) -> Answer:
     if ipv4.reached or ipv6.reached:
         works, fails, versions = (ipv4, ipv6, "46") if ipv4.reached else (ipv6, ipv4, "64")
         sentence = f"{works.sentence}, by IPv{versions[0]}{' only' if fails.certain else ''}"
-        return replace(works, sentence=sentence, notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"))
+        return replace(works, sentence=sentence, notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"), is_for_one_family=True)
     if (ipv4.certain and not ipv6.certain) or _closer(question, ipv4, ipv6) is ipv6:
         return replace(ipv6, notes=(*ipv6.notes, f"by IPv4: {ipv4.sentence}"))
     return ipv4
@@ -298,12 +300,13 @@ def _passing(paths: list[Path]) -> Answer:
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
     sentence += {True: "", False: ", but only sometimes", None: ", at least sometimes"}[always]
-    if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
+    leaves_zone = any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs)
+    if leaves_zone:
         sentence += OTHER_ZONE
     others = ((NOT_ALWAYS if each.is_lost else PERHAPS_NOT_ALWAYS) + each.sentence for each in failing)
     answer = Answer(
         question.start.name, question.goal.name, str(question.traffic), sentence, hops(question, question.there),
-        hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always,
+        hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always, leaves_zone=leaves_zone,
         depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
         tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
         uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),
@@ -325,4 +328,6 @@ def _lost(path: Path) -> Answer:
         question.start.name, question.goal.name, str(question.traffic), "", hops(question, question.there), hops(question, question.back),
         notes=tuple(notes(question)), depends=tuple(assumed_routes(question)) if path.verdict is NO else (),
     )  # fmt: skip
-    return with_safe_fix(question, judged(answer, distinct.values()))
+    answer = judged(answer, distinct.values())
+    deciding = next(each for each in distinct.values() if each.sentence == answer.sentence)
+    return with_leads(question, answer, deciding)

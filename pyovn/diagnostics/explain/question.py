@@ -88,6 +88,8 @@ class Question(Value, frozen=True):
     """Whether one failing backend or route makes the answer *no*, as in the test of a fix."""
     tests_fix: bool = True
     """False if no test will find the further commands that a fix needs."""
+    needs_cause: bool = True
+    """False if only the verdict matters, as in the trial of a removal."""
 
     @property
     def northbound(self) -> FetchedRows:

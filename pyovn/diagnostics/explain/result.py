@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from enum import Enum
 
-from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fix import blanks_of, guesses_of
+from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.fix import blanks_of, guesses_of, is_certain, is_testable
 from pyovn.core.value import Value
 from pyovn.diagnostics.explain.probe_result import ProbeResult
 
@@ -46,6 +46,43 @@ class Verdict(Enum):
 
     def __init__(self, reached: bool, certain: bool) -> None:
         self.reached, self.certain = reached, certain
+
+
+class Suggestion(Value, frozen=True):
+    """The removal of one row, key or member that lets the traffic pass in a copy. It is always a guess, so scripts should not run it."""
+
+    row: Row
+    """The row that is removed or changed."""
+    sentence: str
+    """The part that is removed."""
+    commands: tuple[str, ...]
+    """The commands that remove it. Empty if a cloud owns the row, or if the removal closes traffic that works."""
+    effect: str
+    """The effect of the removal on a copy of the databases."""
+    opens: tuple[str, ...]
+    """The other traffic that the removal allows."""
+    closes: tuple[str, ...]
+    """The other traffic that the removal blocks."""
+
+
+class Leads(Value, frozen=True):
+    """The ways to find a better fix for a negative answer, which need a copy of the databases."""
+
+    alternatives: tuple[Evidence, ...] = ()
+    """The fixes to test, in this order."""
+    removals: tuple[Evidence, ...] = ()
+    """The removals to try if no fix works."""
+    has_certain_fix: bool = False
+    """Whether the northbound change has neither a blank nor a guess. A cloud's answer may have only advice instead."""
+    is_forbidden: bool = False
+    """Whether an ACL or port security drops the packet. To undo the change that has added one would take a protection away."""
+    is_of_cloud: bool = False
+    is_for_inside: bool = False
+    """Whether the target is a port, a VIP or a NAT address."""
+
+    def misses_target(self, other: Answer) -> bool:
+        """Whether the *yes* for another state of the network is about a machine outside, because that state lacks the target."""
+        return self.is_for_inside and bool(other.way) and other.way[-1].kind == "outside"
 
 
 class Answer(Value, frozen=True):
@@ -108,6 +145,14 @@ class Answer(Value, frozen=True):
     """A sentence for each availability zone that the path passes, and whose databases were not given."""
     zone: str = ""
     """If several availability zones were given, the one that has the row and needs the fix."""
+    suggestion: Suggestion | None = None
+    """If no fix has passed its test, a removal that has."""
+    leads: Leads | None = None
+    """Not in the JSON output."""
+    is_for_one_family: bool = False
+    """Whether a *yes* holds for only one of IPv4 and IPv6, although both ends have both."""
+    leaves_zone: bool = False
+    """Whether a *yes* holds only as far as this availability zone shows, because a packet leaves for another."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
     probe: ProbeResult | None = None
@@ -117,6 +162,18 @@ class Answer(Value, frozen=True):
     def reached(self) -> bool:
         """Whether the packet arrives and its reply returns, according to the databases. A *yes* needs `certain` too."""
         return self.verdict.reached
+
+    @property
+    def needs_copy(self) -> bool:
+        """Whether there is a fix to test, or a removal to try."""
+        return is_testable(self.remedy) or bool(self.leads and (self.leads.alternatives or self.leads.removals))
+
+    @property
+    def may_be_in_log(self) -> bool:
+        """Whether the database's log could show a cause that the present rows do not."""
+        if self.leads is None or self.leads.is_forbidden or self.reached:
+            return False
+        return not is_certain(self.remedy) if self.effect else not self.leads.has_certain_fix
 
     @property
     def guesses(self) -> tuple[str, ...]:

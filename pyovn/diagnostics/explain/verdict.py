@@ -67,7 +67,7 @@ def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
     # A fix is of no use for packets that the evidence does not even show to be lost.
     remedy = deciding.remedy if deciding.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
     answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=tuple(others))
-    return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=())
+    return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)
 
 
 def undecided_by(answer: Answer, reason: Evidence) -> Answer:

@@ -56,16 +56,20 @@ class Finding(NamedTuple):
 
 
 class Search:
-    """The search for the cause of the present outcome. `test` gives the outcome of any state."""
+    """The search for the cause of the present outcome. `test` gives the outcome of any state. With `positions`, the search is short:
+    it begins only with these states, and accepts only one in which the traffic passes.
+    """
 
-    def __init__(self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str]) -> None:
+    def __init__(self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str], positions: Sequence[int] = ()) -> None:
         self.timeline, self.test = timeline, test
         self.now = test(timeline.present)
         self.outcomes = {timeline.end: self.now}
         """The tested states, by position."""
         self.wanted = Grade.YES if self.now.grade >= Grade.PARTLY else Grade.PARTLY
         """The grade from which a state passes."""
-        self._words, self._spare_tests = words, MAX_BETWEEN_FAULTS
+        self._words = words
+        self._positions = positions
+        self._spare_tests = 0 if positions else MAX_BETWEEN_FAULTS
 
     @cached_property
     def _suspects(self) -> Suspects:
@@ -82,6 +86,8 @@ class Search:
                 break
         if self._bisect() >= 0:
             return self._in_log()
+        if self._positions:
+            return None
         saved = self.test(backup) if backup is not None else self.now
         best = max(outcome.grade for outcome in self.outcomes.values())
         best_of_all = max(best, saved.grade)
@@ -106,6 +112,8 @@ class Search:
 
     def _sample(self) -> list[int]:
         end = self.timeline.end
+        if self._positions:
+            return list(self._positions)
         if end <= ALL_STATES:
             return list(reversed(range(end)))
         doubling = (end - (1 << power) for power in range(end.bit_length()))

@@ -51,7 +51,7 @@ def outcome_of(ask: Callable[[], Answer]) -> Outcome:
         answer = ask()
     except Unclear as unclear:
         return Outcome(Grade.NO, str(unclear))
-    is_partial = answer.always is not True or any(note.startswith("by IPv") for note in answer.notes)
+    is_partial = answer.always is not True or answer.is_for_one_family
     grade = Grade.PARTLY if answer.verdict is Verdict.YES and is_partial else Grade[answer.verdict.name]
     return Outcome(grade, answer.sentence, answer)
 

@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from pyovn.catalogue.fix import labelled
 from pyovn.diagnostics.clouds.naming import QUALIFIER
 from pyovn.diagnostics.map.parts import GROUPINGS, OWNERS, Group, Parts, alone
 from pyovn.diagnostics.picture.layout import Drawing, draw
@@ -144,7 +145,7 @@ def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = No
     """The given problems, or by default all problems of the boxes, each with the box at which it is marked."""
     where = dict(_located(places))
     listed = where if problems is None else problems
-    return [{"text": each.text, "remedy": each.remedy, "idle": each.is_idle, "place": where.get(each, "")} for each in listed]
+    return [{"text": each.text, "remedy": labelled(each.remedy), "idle": each.is_idle, "place": where.get(each, "")} for each in listed]
 
 
 def _port(port: ShownPort) -> Content:

@@ -86,7 +86,11 @@ class View:
         way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
         last = [] if result.reached else self._places(result.back or result.way)
         zone = f"the row is in zone {result.zone}" if result.zone else ""
-        notes = [note for note in dict.fromkeys((zone, *result.advice, *result.incomplete, *result.notes, result.unchecked)) if note]
+        notes = [
+            note
+            for note in dict.fromkeys((zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked))
+            if note
+        ]
         return json.dumps({
             "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
             "back": self._places(result.back),

@@ -132,6 +132,8 @@ class ReadNetwork:
         self.indexes = indexes or RowListCache()
         self.tables: Any = None
         """The logical flows that the analysis has read, once it has begun (`reach.flows.tables_in`)."""
+        self.checked_rows: dict[bool, Any] = {}
+        """The rows that the checks of `pyovn problems` have read, with and without the hosts (`explain.known`)."""
         self.port_number = Numbering("none")
         self.host_number = Numbering("any", "")
         self.end_number = Numbering()

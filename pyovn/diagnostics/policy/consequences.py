@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.catalogue.fix import labelled
 from pyovn.core.value import Value
 from pyovn.diagnostics.network.words import in_order, place
 from pyovn.diagnostics.outside.zones import all_remote_ports
@@ -80,7 +81,9 @@ def consequences(
         for change, network, some in zip(("lost", "gained"), networks, flows)
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
-    problems = tuple(NewProblem(each.text, each.remedy) for each in sorted(preview.problems() - known)) if known is not None else ()
+    problems = (
+        tuple(NewProblem(each.text, labelled(each.remedy)) for each in sorted(preview.problems() - known)) if known is not None else ()
+    )
     (traffic, behind), needs = comparison.differences(), tuple(preview.dependencies())
     verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
     limits = (*NOT_EXAMINED, OTHER_ZONES) if any(map(all_remote_ports, networks)) else NOT_EXAMINED

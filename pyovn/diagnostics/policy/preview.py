@@ -26,6 +26,7 @@ from pyovn.northd.problems.finder import in_release
 from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
@@ -123,6 +124,31 @@ class Preview:
         self.rows = _net([*self.rows, *self.northbound[before:]])
         self._compile()
         return next((result for result in results if result and "error" in result), None)
+
+    def roll_back(self) -> None:
+        """Undo all transactions, so that others can be tried instead."""
+        database = self.stores[0].database
+        earlier = [change.old for change in self.southbound if change.old is not None]
+        database.apply([(database.tables[change.table.__table__], change.uuid, change.old) for change in self.northbound])
+        self._compile()
+        if updates := list(self._reports_of_hosts(earlier)):
+            self.stores[1].transact(updates)
+            self._compile()
+        self.rows = []
+        self.northbound = []
+        self.southbound = []
+
+    def _reports_of_hosts(self, earlier: Iterable[Table]) -> Iterator[Update]:
+        """Restore the columns that hosts had written into these southbound rows. ovn-northd may have created the rows again."""
+        southbound = self.stores[1]
+        for old in earlier:
+            if isinstance(old, sb.PortBinding):
+                for row in southbound.find(sb.PortBinding, "logical_port", old.logical_port):
+                    yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": old.chassis, "up": old.up})
+            elif isinstance(old, sb.ServiceMonitor):
+                for monitor in southbound.find(sb.ServiceMonitor, "logical_port", old.logical_port):
+                    if (monitor.ip, monitor.port, monitor.protocol) == (old.ip, old.port, old.protocol):
+                        yield Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": old.status})
 
     def pass_health_checks(self) -> bool:
         """Report the backends as online whose health checks the transactions have added or changed. Returns whether there are any."""

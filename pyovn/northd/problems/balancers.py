@@ -11,7 +11,7 @@ from typing import Any
 
 from pyovn.catalogue.evidence import Row
 from pyovn.catalogue.fix import Blank, atom, nbctl
-from pyovn.catalogue.health_checks import Backend, unmapped_backend, unusable_source
+from pyovn.catalogue.health_checks import Backend, mapped_to_other_port, unmapped_backend, unusable_source
 from pyovn.core.listing import some_of
 from pyovn.northd import load_balancers, topology
 from pyovn.northd.backend_health import Probe, check_of, port_of, probed, prober
@@ -53,10 +53,15 @@ def mappings(db: Engine, ref: str) -> Iterator[Problem]:
         if (f"[{address}]" if ":" in address else address) not in row.ip_port_mappings:
             yield problem_of(db, unmapped_backend(_backend(db, found, address, _port_with(db, ref, address))))
     for probe in {probe.backend.address: probe for _, probe in probed(db, found)}.values():
-        if not probe.az and (port := port_of(db, probe)):
-            backend = _backend(db, found, probe.backend.address, port)
-            if fault := unusable_source(backend, probe.source, _rival(db, found, probe, port.switch)):
-                yield problem_of(db, fault)
+        port = None if probe.az else port_of(db, probe)
+        if port is None:
+            continue
+        address = probe.backend.address
+        owner = None if port.name in BY_ADDRESS(db, (port.switch, address)) else _port_with(db, ref, address)
+        if owner is not None:
+            yield problem_of(db, mapped_to_other_port(_backend(db, found, address, owner), port.name))
+        elif fault := unusable_source(_backend(db, found, address, port), probe.source, _rival(db, found, probe, port.switch)):
+            yield problem_of(db, fault)
 
 
 def _port_with(db: Engine, ref: str, address: str) -> topology.SwitchPort | None:

@@ -12,8 +12,10 @@ from pyovn.northd.problems import (
     balancers,
     dhcp,
     dynamic_routing,
+    floating_ips,
     hosts,
     idle,
+    links,
     matches,
     routers,
     settings,
@@ -23,7 +25,9 @@ from pyovn.northd.problems import (
     uplinks,
     upstream,
 )
-from pyovn.query import Engine, each
+from pyovn.ovsdb.row import Table
+from pyovn.query import Engine, Index, each
+from pyovn.query.declared import Some
 
 Check = Callable[[Engine, Any], Iterator[Problem]]
 
@@ -44,20 +48,49 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
 _UNLOGGED = (
-    *hosts.PARTS,
     *shadowed.PARTS,
     *matches.SHOWN_PARTS,
     *switch_ports.SHOWN_PARTS,
     *addresses.PARTS,
     *balancers.PARTS,
     *uplinks.PARTS,
+    *links.PARTS,
+    *floating_ips.PARTS,
 )
 
-PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
+_LOGGED = [_with_rows(*part) for part in _MISTAKES]
+_OF_ROWS = [_with_rows(*part) for part in _UNLOGGED]
+_WARNINGS = [_with_rows(*part, is_idle=True) for part in (*idle.PARTS, *upstream.PARTS)]
+_OF_HOSTS = [_with_rows(*part) for part in hosts.PARTS]
+
+PROBLEMS = each(*_LOGGED)
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
-SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in (*idle.PARTS, *upstream.PARTS)))
+SHOWN = each(*_OF_HOSTS, *_OF_ROWS, *_WARNINGS)
 """The problems that ovn-northd does not log. Only tools such as `ovn-nbctl problems` compute them.
 
 They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.
 """
+
+
+def problems_at(db: Engine, table: type[Table], ref: str) -> Iterator[Problem]:
+    """The problems that the checks find for one row. `pyovn why` asks for those near a path. It examines the hosts by itself, because
+    they decide its verdict.
+    """
+    for source, check in (*_LOGGED, *_OF_ROWS, *_WARNINGS):
+        for item in _items(db, source, table, ref):
+            yield from check(db, item)
+
+
+def _items(db: Engine, source: Any, table: type[Table], ref: str) -> Iterator[Any]:
+    """The items that one row gives to the source of a check: its own UUID, or its keys in an index."""
+    if isinstance(source, Index):
+        for inner, pairs in source.parts:
+            for item in _items(db, inner, table, ref):
+                yield from (key for key, _ in pairs(db, item))
+    elif isinstance(source, Some):
+        row = db.get(table, ref) if source.table is table else None
+        if row is not None and source.test(row):
+            yield ref
+    elif source is table:
+        yield ref

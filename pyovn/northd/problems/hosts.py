@@ -51,7 +51,7 @@ def problem_of(db: Engine, fault: Evidence) -> Problem:
     row = fault.row
     assert row is not None
     host = all_hosts(db).get(row.uuid) if row.table == "Chassis" else None
-    return Problem(row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid)
+    return Problem(row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid, column=row.column)
 
 
 @query

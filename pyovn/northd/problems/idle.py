@@ -105,7 +105,10 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalRouterPort, ref)
     if row and not row.peer and not RouterPortOptions.requested_chassis(row.options) and not topology.PORTS_TOWARDS(db, row.name):
         yield Problem(
-            ROUTER_PORT, row.name, "nothing is connected to it", nbctl("lsp-add-router-port", Blank("SWITCH"), Blank("PORT"), row.name)
+            ROUTER_PORT,
+            row.name,
+            "nothing is connected to it",
+            nbctl("lsp-add-router-port", Blank("SWITCH"), Blank("PORT"), row.name, joins=True),
         )
 
 

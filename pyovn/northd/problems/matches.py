@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from difflib import get_close_matches
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.fix import Blank, nbctl
-from pyovn.catalogue.upstream import NAMED, optional_groups
+from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
+from pyovn.catalogue.upstream import optional_groups
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, Compare
-from pyovn.logical.lexer import LogicalError
+from pyovn.logical.lexer import LogicalError, spans
 from pyovn.logical.parser import Scope, parse
+from pyovn.logical.symbols import SYMBOLS
+from pyovn.logical.uses import match_uses
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Table
 from pyovn.query import Engine
@@ -87,16 +90,29 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
     found, kind = read(match), table.__table__
     if found.fault:
         fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
-        yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=" + Blank("MATCH")), unknown=f'the match "{match}"')
+        remedy = nbctl("set", kind, ref, "match=" + atom(_respelled(match)))
+        yield Problem(kind, name or ref, fact, remedy, unknown=f'the match "{match}"', column="match")
         return
-    for found_name in NAMED.finditer(match) if "$" in match or "@" in match else ():
-        sign, group = found_name.groups()
-        if sign and not _exists(db, sign, group):
+    uses = match_uses(match)
+    for sign, group in (*(("$", each) for each in uses.address_sets), *(("@", each) for each in uses.port_groups)):
+        if not _exists(db, sign, group):
             remedy = nbctl("pg-add", group) if sign == "@" else nbctl("create", "Address_Set", f"name={group}")
             effect = "it has no effect"
             if sign == "@" and optional_groups(match):
                 effect = "the group counts as empty, and upstream's ovn-controller ignores the whole match"
             yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy)
+
+
+def _respelled(match: str) -> str:
+    """A match with its one misspelled field corrected, or else a placeholder."""
+    words = [(token.name, start, end) for token, start, end in spans(match) if token.kind == "id"]
+    unknown = [word for word in words if word[0] not in SYMBOLS]
+    if len(unknown) == 1:
+        name, start, end = unknown[0]
+        for field in get_close_matches(name, SYMBOLS, 3, 0.6):
+            if not read(match[:start] + field + match[end:]).fault:
+                return match[:start] + Guess(field, "FIELD", f"it is the field whose name is closest to {name}") + match[end:]
+    return Blank("MATCH")
 
 
 def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:

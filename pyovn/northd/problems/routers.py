@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fix import Blank, atom, nbctl
 from pyovn.northd import topology
 from pyovn.northd.addresses import parse_addresses, parse_network
 from pyovn.northd.ageing import NEVER, parse_thresholds
@@ -60,7 +61,7 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
     if row.nexthop:
         fact = f'{whose} uses deprecated column "nexthop", this column is ignored; use nexthops instead'
         remedy = nbctl("set", POLICY, ref, f"nexthops={quoted(row.nexthop)}", "--", "clear", POLICY, ref, "nexthop")
-        yield Problem(POLICY, name, fact, remedy)
+        yield Problem(POLICY, name, fact, remedy, column="nexthop")
     elif row.action == "reroute" and row.output_port and len(row.nexthops) != 1:
         fact = f"{whose}: output_port only supported on non-ECMP reroute policies; clear it or name one next hop"
         yield Problem(POLICY, name, fact, nbctl("clear", POLICY, ref, "output_port"))
@@ -206,13 +207,32 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
     if RouterPortOptions.routing_protocol_redirect in row.options:
         yield from _daemon(db, row.name, facts)
     if row.peer and facts.peer_router_port is None:
-        fact = f'peer "{row.peer}" is not a router port that names this port as its peer; they are not connected'
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.peer, f"peer={quoted(row.name)}"))
+        yield _without_peer(db, row, row.peer)
     for attached in topology.PORTS_TOWARDS(db, row.name) if row.peer else ():
         side = db.get(LogicalSwitchPort, attached)
         whose = f"The peer of the switch port '{side.name if side else ''}' (LRP peer: '{row.name}')"
         fact = f"Bad configuration: {whose} has its own peer configuration: '{row.peer}'; clear one of the two"
-        yield Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"))
+        yield Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"), column="peer")
+
+
+def _without_peer(db: Engine, row: LogicalRouterPort, peer: str) -> Problem:
+    """The problem of a port whose `peer` does not exist, or names another port."""
+    ref = topology.router_port_named(db, peer)
+    if ref is None:
+        fact = f'peer "{peer}" is not a router port; they are not connected'
+        if topology.PORTS_TOWARDS(db, row.name):
+            return Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"), column="peer")
+        naming = [other.name for each in db.find(LogicalRouterPort, "peer", row.name) if (other := db.get(LogicalRouterPort, each))]
+        meant = naming[0] if len(naming) == 1 else Blank("PORT")
+        return Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + atom(meant), joins=True), column="peer")
+    fact = f'peer "{peer}" is not a router port that names this port as its peer; they are not connected'
+    other = db.get(LogicalRouterPort, ref)
+    if other and (topology.PORTS_TOWARDS(db, peer) or topology.router_port_named(db, other.peer or "")):
+        # That port has a link of its own, which a new peer would cut.
+        return Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + Blank("PORT"), joins=True), column="peer")
+    return Problem(
+        PORT, row.name, fact, nbctl("set", PORT, peer, "peer=" + atom(row.name), joins=True), blamed=Row(PORT, peer, "peer", ref)
+    )
 
 
 def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Problem]:
@@ -246,17 +266,38 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
     holders = db.referrers(LogicalRouter, "ports", ref)
     if len(holders) > 1:
         fact = f"duplicate logical router port {row.name}: is in {len(holders)} routers; all but the first ignore it"
-        yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, holders[-1], "ports", ref))
+        yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, Blank("ROUTER", list(_router_records(db, holders))), "ports", ref))
     if any(topology.switch_of(db, other) for other in db.find(LogicalSwitchPort, "name", row.name)):
         fact = f"duplicate logical router port {row.name}: a switch's port has this name too, and is ignored; rename one"
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "name=" + Blank("NAME")))
     attached = topology.PORTS_TOWARDS(db, row.name)
     if len(attached) > 1:
-        yield Problem(PORT, row.name, f"{len(attached)} switch ports lead to it; all but one are ignored", nbctl("lsp-del", attached[-1]))
+        sides = [side.name for each in attached if (side := db.get(LogicalSwitchPort, each))]
+        fact = f"{len(attached)} switch ports lead to it; all but one are ignored"
+        yield Problem(PORT, row.name, fact, nbctl("lsp-del", Blank("PORT", sides)))
     holder = topology.router_of(db, ref)
     if holder and topology.moves(row) and topology.gateway_chassis(db, holder):
         fact = "has a gateway, but its router is on one chassis (options:chassis) already"
-        yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, holder, "options", RouterOptions.chassis))
+        yield Problem(
+            PORT,
+            row.name,
+            fact,
+            nbctl(
+                "remove",
+                ROUTER,
+                holder,
+                "options",
+                RouterOptions.chassis,
+                guess="it is a guess that the router's option is wrong, and not the port's gateway",
+            ),
+        )
+
+
+def _router_records(db: Engine, refs: Iterable[str]) -> Iterator[str]:
+    """Each router as ovn-nbctl accepts it."""
+    for row in filter(None, (db.get(LogicalRouter, ref) for ref in refs)):
+        is_unique = row.name and len(db.find(LogicalRouter, "name", row.name)) == 1
+        yield row.name if is_unique else row.uuid
 
 
 def too_many_networks(db: Engine, ref: str) -> Iterator[Problem]:
@@ -307,7 +348,13 @@ def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
     for port in (topology.router_port(db, side.peer) for side in sides if side and side.peer):
         if port and port.router == facts.port.router and not port.redirect and arp_responder_chassis(db, port):
             fact = f"{port.name} has reside-on-redirect-chassis, so this distributed floating IP works only for a VM on the gateway chassis"
-            yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("clear", "NAT", ref, "external_mac"))
+            yield Problem(
+                "NAT",
+                f"{row.type} {row.external_ip} {row.logical_ip}",
+                fact,
+                nbctl("clear", "NAT", ref, "external_mac"),
+                column="external_mac",
+            )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
-from pyovn.catalogue.fix import Blank, nbctl
+from pyovn.catalogue.fix import Blank, Guess, nbctl
 from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
 from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import problem_of
+from pyovn.northd.problems.links import in_several_switches, without_router_port
 from pyovn.northd.southbound.ports import TYPES
 from pyovn.northd.switch.arp_proxy import parse_proxy
 from pyovn.northd.switch.virtual import parents, virtual_ip
@@ -48,8 +49,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
                           nbctl("lsp-set-port-security", row.name, Blank("MAC IP")))  # fmt: skip
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
-        fact = f"duplicate logical port {row.name}: is in {len(holders)} switches; all but the first ignore it"
-        yield Problem(PORT, row.name, fact, nbctl("remove", "Logical_Switch", holders[-1], "ports", ref))
+        yield in_several_switches(db, row, holders)
     if row.parent_name and not db.find(LogicalSwitchPort, "name", row.parent_name):
         fact = f'parent_name "{row.parent_name}" names no port; no host can bind it'
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=" + Blank("PORT")))
@@ -66,13 +66,11 @@ def _is_whole(text: str) -> bool:
 
 def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     name = SwitchPortOptions.router_port(row.options)
-    if row.type == "router" and name:
-        if topology.router_port_named(db, name) is None:
-            fact = f'options:router-port "{name}" names no router port; it is connected to nothing'
-            yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "options:router-port=" + Blank("PORT")))
+    if row.type == "router" and name and topology.router_port_named(db, name) is None:
+        yield without_router_port(db, row)
     yield from _kind(db, row)
     if row.type == "localnet" and SwitchPortOptions.network_name not in row.options:
-        remedy = nbctl("set", PORT, row.name, "options:network_name=" + Blank("NETWORK"))
+        remedy = nbctl("set", PORT, row.name, "options:network_name=" + Blank("NETWORK"), joins=True)
         yield Problem(PORT, row.name, "a localnet port needs options:network_name", remedy)
 
 
@@ -215,7 +213,9 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
             waiting += fresh
         if there in seen:
             fact = "peer: there is a second path to the other switch, so packets loop; remove one of the paths"
-            yield Problem(PORT, name, fact, nbctl("lsp-del", name))
+            yield Problem(
+                PORT, name, fact, nbctl("lsp-del", Guess(name, "PORT", "any link of the loop may be the wrong one")), column="peer"
+            )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

@@ -109,7 +109,7 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
         except ValueError as error:
             fact = f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}"
         remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=" + Blank("PORT:IP"))
-        yield Problem("Load_Balancer", row.name, fact, remedy)
+        yield Problem("Load_Balancer", row.name, fact, remedy, column="ip_port_mappings")
 
 
 def sctp_health_checks(db: Engine, ref: str) -> Iterator[Problem]:

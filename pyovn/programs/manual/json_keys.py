@@ -17,7 +17,7 @@ from pyovn.cli.why.preview import PreviewSummary
 from pyovn.cli.why.text import is_in_json
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.probe_result import ProbeResult
-from pyovn.diagnostics.explain.result import Answer, Hop, Verdict
+from pyovn.diagnostics.explain.result import Answer, Hop, Suggestion, Verdict
 from pyovn.diagnostics.policy.consequences import Consequences, FlowChange, NewProblem
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.difference import TrafficChange
@@ -36,7 +36,7 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
 _NESTED: dict[type, str] = {
     Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change", FlowChange: "flow change",
     NewProblem: "new problem", Dependency: "dependency", Finding: "problem", History: "history", Transaction: "transaction",
-    ProbeResult: "probe",
+    ProbeResult: "probe", Suggestion: "suggestion",
 }  # fmt: skip
 """The names of the objects inside the outputs."""
 _OTHER_TYPES: dict[type, str] = {str: "string", int: "number", bool: "boolean", NoneType: "null", object: "object", Answer: "answer"}
@@ -69,6 +69,8 @@ def _keys(declared: type) -> Iterator[Entry]:
             yield from (Entry(key, _plain(getdoc(getattr(declared, key)) or ""), "boolean") for key in ("reached", "certain"))
         elif is_in_json(name):
             yield Entry(name, _plain(docs[name]), _type_name(kind))
+    if declared is Answer:
+        yield from (Entry(key, _plain(getdoc(getattr(Answer, key)) or ""), "list of string") for key in ("guesses", "blanks"))
 
 
 def _type_name(kind: object) -> str:

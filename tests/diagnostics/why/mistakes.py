@@ -160,25 +160,29 @@ MISTAKES = (
         "switch without a router",
         "lsp-del web-r1 -- lrp-del r1-web",
         "switch web has no router",
-        "ovn-nbctl lrp-add r1 r1-web 02:00:0a:00:01:01 10.0.1.1/24 -- lsp-add-router-port web web-r1 r1-web",
+        "ovn-nbctl lrp-add ROUTER router-web 02:00:0a:00:01:01 IP/24 -- lsp-add-router-port web web-router router-web  # ROUTER "
+        "may be r1: it is the router of vm2; IP may be 10.0.1.1: it is the first free address",
     ),
     Mistake(
         "router port without a switch port",
         "lsp-del web-r1",
         "switch web has no port for the router port r1-web",
-        "ovn-nbctl lsp-add-router-port web web-r1 r1-web",
+        "ovn-nbctl lsp-add-router-port SWITCH to-r1-web r1-web  # SWITCH may be web: it has the subnet of r1-web, but so may "
+        "another tenant's switch",
     ),
     Mistake(
         "the receiver's switch has no router",
         "lsp-del db-r1 -- lrp-del r1-db",
         "switch db has no router",
-        "ovn-nbctl lrp-add r1 r1-db 02:00:0a:00:02:01 10.0.2.1/24 -- lsp-add-router-port db db-r1 r1-db",
+        "ovn-nbctl lrp-add ROUTER router-db 02:00:0a:00:02:01 IP/24 -- lsp-add-router-port db db-router router-db  # ROUTER may "
+        "be r1: it is the router of vm1; IP may be 10.0.2.1: it is the first free address",
     ),
     Mistake(
         "misspelt router port",
         "lsp-set-options web-r1 router-port=r1-wbe",
-        "web-r1 should lead to a router, but there is no router port r1-wbe",
-        "ovn-nbctl set Logical_Switch_Port web-r1 options:router-port=r1-web",
+        "Logical_Switch_Port web-r1: should lead to a router, but there is no router port r1-wbe",
+        "ovn-nbctl set Logical_Switch_Port web-r1 options:router-port=ROUTERPORT  # ROUTERPORT may be r1-web: its name is "
+        "similar, and nothing is connected to it",
     ),
     Mistake(
         "router on another network",
@@ -350,7 +354,7 @@ MISTAKES = (
         "misspelt physical network",
         "lsp-set-options outside-physical network_name=physnet",
         "node1 maps no bridge to the physical network physnet of outside-physical, only to physnet1",
-        "ovn-nbctl set Logical_Switch_Port outside-physical options:network_name=physnet1",
+        "ovn-nbctl set Logical_Switch_Port outside-physical options:network_name=NETWORK  # NETWORK may be physnet1: its name is similar",
         question="vm1 internet",
         works=PING_OUT,
     ),
@@ -358,7 +362,8 @@ MISTAKES = (
         "host without a bridge mapping",
         "node1# ovs-vsctl remove Open_vSwitch . external_ids ovn-bridge-mappings",
         "node1 maps no bridge to the physical network physnet1 of outside-physical",
-        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex  # on node1",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; BRIDGE may be br-ex: other "
+        "hosts use it",
         question="vm1 internet",
         works=PING_OUT,
     ),
@@ -501,8 +506,8 @@ MISTAKES = (
         "health check from another machine's address",
         "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.1.3=vm3:10.0.1.2 "
         "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
-        "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; "
-        "the health checks of 10.0.1.3 come from 10.0.1.2, which is the address of vm1, which its neighbors then cannot reach",
+        "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; Load_Balancer lb1: the health checks "
+        "of 10.0.1.3 come from 10.0.1.2, which is the address of vm1, which its neighbors then cannot reach",
         "ovn-nbctl set Load_Balancer lb1 'ip_port_mappings:10.0.1.3=\"vm3:10.0.1.254\"'",
         question="vm1 10.0.9.9 tcp/80",
         works="",
@@ -575,7 +580,8 @@ MISTAKES = (
         "mapping to a bridge that is not there",
         "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ext",
         "node1 has no bridge br-ext for the physical network physnet1",
-        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex  # on node1",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; BRIDGE may be br-ex: its name"
+        " is similar",
         question="vm1 internet",
         works=PING_OUT,
     ),

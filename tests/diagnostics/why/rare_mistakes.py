@@ -57,7 +57,8 @@ RARE_MISTAKES = (
         "port on the wrong switch",
         "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3'",
         "10.0.1.2 and 10.0.1.3 are in one subnet, but on two switches: web and db",
-        "ovn-nbctl remove Logical_Switch db ports UUID -- add Logical_Switch web ports UUID",
+        "ovn-nbctl remove Logical_Switch db ports UUID -- add Logical_Switch SWITCH ports UUID  # SWITCH may be web: it is the "
+        "sender's switch",
         question="vm1 vm3",
         works="node1# ip netns exec vm1 ping -c 2 -W 1 10.0.1.3",
     ),
@@ -77,13 +78,14 @@ RARE_MISTAKES = (
     Mistake(
         "the receiver's router port misspelt",
         "lsp-set-options db-r1 router-port=r1-bd",
-        "db-r1 should lead to a router, but there is no router port r1-bd",
-        "ovn-nbctl set Logical_Switch_Port db-r1 options:router-port=r1-db",
+        "Logical_Switch_Port db-r1: should lead to a router, but there is no router port r1-bd",
+        "ovn-nbctl set Logical_Switch_Port db-r1 options:router-port=ROUTERPORT  # ROUTERPORT may be r1-db: its name is similar, "
+        "and nothing is connected to it",
     ),
     Mistake(
         "peer on one side",
         f"{PEERS} -- lr-route-add r1 10.0.2.0/24 10.7.0.2",
-        "the router port r1-r2 has the peer r2-r1, whose own peer is a different port",
+        'Logical_Router_Port r1-r2: peer "r2-r1" is not a router port that names this port as its peer; they are not connected',
         "ovn-nbctl set Logical_Router_Port r2-r1 peer=r1-r2",
     ),
     Mistake(

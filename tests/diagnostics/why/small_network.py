@@ -16,6 +16,7 @@ from pyovn.lab import Network
 from pyovn.lab.cloud import Cloud
 from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb
+from tests.diagnostics.fixes import filled
 
 BASE = """
 lr-add r1
@@ -83,10 +84,12 @@ def settle(net: Cloud) -> None:
 
 
 def type_in(net: Cloud, lines: str) -> None:
-    """Run commands, one per line: ovn-nbctl arguments, or any command after `HOST# `. Then flush all neighbor caches."""
+    """Run commands, one per line: ovn-nbctl arguments, or any command after `HOST# `. Then flush all neighbor caches. The
+    blanks of a fix get the values that its comment proposes.
+    """
     for line in filter(None, lines.splitlines()):
         host, is_any, command = line.partition("# ")
-        net.must(*(host, command) if is_any else ("node1", f"ovn-nbctl {line}"))
+        net.must(*(host, filled(command)) if is_any else ("node1", f"ovn-nbctl {line}"))
     net.must("node1", "ovn-nbctl --wait=hv --timeout=60 sync")
     net.must("outside", "ip neigh flush dev eth0")
     for node, name, *_ in VMS:

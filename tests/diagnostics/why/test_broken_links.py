@@ -18,7 +18,6 @@ SECOND_ROUTER = (
     "lsp-add-router-port far far-r2 r2-far -- lrp-set-gateway-chassis r2-far node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254"
 )
 CASES = {
-    "deleted router port": ("lrp-del r1-web", "10.0.2.2", "there is no router port r1-web"),
     "narrow uplink": ("set Logical_Router_Port r1-outside networks=172.16.0.1/30", "1.1.1.1", "r1-outside has 172.16.0.1/30"),
     "uplink without an address": ("clear Logical_Router_Port r1-outside networks", "1.1.1.1", "r1-outside has no address"),
     "unused route table": ("lr-route-del r1 -- --route-table=blue lr-route-add r1 0.0.0.0/0 172.16.0.254", "1.1.1.1", "no port uses"),
@@ -49,7 +48,6 @@ CASES = {
     "host address on a router port": ("set Logical_Router_Port r1-db networks=10.0.2.1/32", "10.0.2.2", "r1-db has 10.0.2.1/32"),
     "gateway port on another host": ("lrp-set-gateway-chassis r1-db node1", "10.0.2.2", "all VMs of its switch are on node2"),
     "second router without SNAT": (f"{SECOND_ROUTER} -- lr-nat-del r1", "172.16.0.2", "none of its NAT rules covers"),
-    "second router without a link": (f"{SECOND_ROUTER} -- lsp-del far-r2", "172.16.0.2", "no port for the router port r2-far"),
     "second router without a physical network": (f"{SECOND_ROUTER} -- lsp-del far-ln", "172.16.0.2", "172.16.0.2 belongs to router r2"),
 }
 

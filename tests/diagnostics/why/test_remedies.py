@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.why import remedy
+from pyovn.cli.why import remedy, repair
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.causes.permissions import PUBLIC
 from tests.diagnostics.why.small_network import type_in
@@ -82,7 +82,7 @@ def test_untested_acl_lets_the_replies_pass(net):
 
 
 def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
-    monkeypatch.setattr(remedy, "tried", Mock(side_effect=CommandError("stopped")))
+    monkeypatch.setattr(repair, "tried", Mock(side_effect=CommandError("stopped")))
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert net.sh("node1", "pyovn why vm1 vm2").out == "no: vm2 is disabled\n"
 

@@ -1,4 +1,4 @@
-"""The rows around a deleted or changed one show how it was meant. Each fix passes its test on a copy, and then restores the traffic."""
+"""The rows around a changed one show how it was meant, and the log shows a deleted one. Each fix then restores the traffic."""
 
 import json
 
@@ -18,11 +18,12 @@ FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2"
 FOREIGN_ROUTE = "$(ovn-nbctl get Logical_Router r2 static_routes)"
 
 
-def asked(lab, question, outside=COMPLETE, host="node1"):
+def asked(lab, question, outside=COMPLETE, host="node1", *, with_log=False):
     lab.nodes[host].shell.files.write("/root/outside.toml", outside)
     lab.must("node1", "ovn-nbctl set-connection ptcp:6641")
     remotes = "--nb=tcp:192.168.0.1:6641 --sb=tcp:192.168.0.1:6642" * (host != "node1")
-    return json.loads(lab.sh(host, f"pyovn why --json --outside=/root/outside.toml {remotes} {question}").out)
+    options = remotes if with_log else f"{remotes} --no-history"
+    return json.loads(lab.sh(host, f"pyovn why --json --outside=/root/outside.toml {options} {question}").out)
 
 
 def apply(lab, answer):
@@ -32,18 +33,7 @@ def apply(lab, answer):
 
 
 CASES = {
-    "deleted port": (ATTACHED.format(1) + "lsp-del vm1", "vm1@10.0.1.2 10.0.2.2", "lsp-add web vm1"),
     "renamed port": (ATTACHED.format(1) + "set Logical_Switch_Port vm1 name=mv1", "vm1 10.0.2.2", "mv1 name=vm1"),
-    "emptied switch": (ATTACHED.format(1) + "clear Logical_Switch web ports", "vm1@10.0.1.2 10.0.2.2", "r1-web -- lsp-add web vm1"),
-    "deleted switch of VMs": (ATTACHED.format(1) + "ls-del web", "vm1@10.0.1.2 10.0.2.2", "ls-add web"),
-    "deleted uplink switch": ("ls-del outside", "vm1 1.1.1.1", "lsp-add-localnet-port outside outside-physnet1 physnet1"),
-    "deleted uplink switch of a gateway router": (
-        "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1\nls-del outside",
-        "vm1 1.1.1.1",
-        "ls-add outside",
-    ),
-    "deleted router": ("lr-del r1", "vm1 1.1.1.1", "lr-add r1"),
-    "router without ports": ("clear Logical_Router r1 ports", "vm1 10.0.2.2", "-- lrp-add r1 r1-db"),
     "localnet port with two mapped networks": (
         f"node2# ovs-vsctl add-br br-other\nnode2# {SET}ovn-bridge-mappings=physnet1:br-ex,other:br-other\nlsp-del outside-physical",
         "vm1 1.1.1.1",
@@ -53,11 +43,6 @@ CASES = {
         f"{SECOND_ROUTER} r2-far\nnode1# ovn-nbctl set Logical_Router r1 static_routes={FOREIGN_ROUTE}",
         "vm1 1.1.1.1",
         "remove Logical_Router r1 static_routes",
-    ),
-    "router port in a group of VMs": (
-        "pg-add vms vm3 web-r1 -- acl-add vms to-lport 1 'outport == @vms && ip' drop",
-        "vm1 10.0.2.2",
-        "remove Port_Group vms ports",
     ),
     "misspelled field": (
         "acl-add db to-lport 1 ip drop -- acl-add db to-lport 2 'ip4.scr == 10.0.1.2' allow-related",
@@ -94,23 +79,36 @@ def test_tested_fix_restores_the_traffic(mistake, question, words):
     assert pings(lab, address), answer
 
 
-def test_recreated_port_is_protected_like_the_others_but_gets_no_rights():
-    lab = lab_with(
-        ATTACHED.format(1) + "lsp-del vm1 -- lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3' -- pg-add closed vm3 -- "
-        "pg-add admins vm3 -- acl-add closed to-lport 1 'outport == @closed && tcp' drop -- "
-        "acl-add admins to-lport 2 'outport == @admins && tcp.dst == 22' allow"
-    )
-    answer = asked(lab, "vm1@10.0.1.2 vm2")
-    assert answer["opens"] and any("--history" in note for note in answer["notes"]), answer
+GATEWAY_ROUTER = "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1"
+DELETIONS = {
+    "port": (ATTACHED.format(1) + "lsp-del vm1", "vm1@10.0.1.2 10.0.2.2", "vm1"),
+    "all ports of a switch": (ATTACHED.format(1) + "clear Logical_Switch web ports", "vm1@10.0.1.2 10.0.2.2", "vm1"),
+    "switch of VMs": (ATTACHED.format(1) + "ls-del web", "vm1@10.0.1.2 10.0.2.2", "vm1"),
+    "uplink switch": ("ls-del outside", "vm1 1.1.1.1", "r1-outside"),
+    "uplink switch of a gateway router": (f"{GATEWAY_ROUTER}\nls-del outside", "vm1 1.1.1.1", "r1-outside"),
+    "router": ("lr-del r1", "vm1 1.1.1.1", "r1-web"),
+    "router port": ("lrp-del r1-web", "vm1 10.0.2.2", "r1-web"),
+    "all ports of a router": ("clear Logical_Router r1 ports", "vm1 10.0.2.2", "r1-web"),
+    "link of a second router": (f"{SECOND_ROUTER}\nlsp-del far-r2", "vm1 172.16.0.2", "r2-far"),
+}
+
+
+@pytest.mark.parametrize(("mistake", "question", "name"), DELETIONS.values(), ids=DELETIONS)
+def test_deleted_row_comes_from_the_log_and_is_not_guessed(mistake, question, name):
+    lab = lab_with(mistake)
+    address = question.split()[1]
+    without_log = asked(lab, question)
+    assert without_log["row"]["name"] == name and without_log["blanks"] and not without_log["guesses"], without_log
+    answer = asked(lab, question, with_log=True)
+    assert answer["remedy"][0].startswith("pyovn undo") and not pings(lab, address), answer
     apply(lab, answer)
-    assert "10.0.1.2" in lab.must("node1", "ovn-nbctl lsp-get-port-security vm1")
-    assert [asked(lab, f"vm2 vm1 {traffic}")["reached"] for traffic in ("icmp", "tcp/22")] == [True, False]
+    assert pings(lab, address), answer
 
 
-def test_deleted_receiver_is_recreated_on_its_host():
+def test_fix_for_a_deleted_receiver_has_its_mac_address_on_its_host():
     lab = lab_with(ATTACHED.format(2) + "lsp-del vm2")
     (fix,) = asked(lab, "vm1 10.0.2.2", GUEST)["remedy"]
-    assert "lsp-set-addresses vm2 'MAC 10.0.2.2'  # on its host" in fix
+    assert "lsp-set-addresses vm2 'MAC 10.0.2.2'" in fix and "on its host" in fix
     apply(lab, asked(lab, "vm1 10.0.2.2", GUEST, "node2"))
     assert pings(lab, "10.0.2.2")
 
@@ -123,17 +121,7 @@ def test_name_without_an_interface_is_refused_with_advice():
 def test_port_of_a_subnet_that_two_tenants_have_gets_no_switch():
     twin = "lr-add r2 -- ls-add twin -- lrp-add r2 r2-twin 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port twin twin-r2 r2-twin"
     (fix,) = asked(lab_with(ATTACHED.format(1) + f"lsp-del vm1 -- {twin}"), "vm1@10.0.1.2 vm2")["remedy"]
-    assert "lsp-add SWITCH vm1" in fix
-
-
-def test_recreated_switch_of_a_tenant_gets_no_physical_network():
-    answer = asked(lab_with("ls-del db"), "--no-preview vm1 10.0.2.2")
-    assert answer["remedy"] == ["ovn-nbctl ls-add db -- lsp-add-router-port db to-r1-db r1-db"]
-
-
-def test_recreated_router_takes_no_address_that_a_machine_outside_may_have():
-    (fix,) = asked(lab_with("lr-del r1"), "--no-preview vm1 1.1.1.1", ROUTER)["remedy"]
-    assert "r1-web" in fix and "172.16.0." not in fix
+    assert "lsp-add SWITCH vm1" in fix and "may be" not in fix
 
 
 def test_localnet_port_in_two_switches_leaves_the_one_without_an_uplink():
@@ -142,8 +130,8 @@ def test_localnet_port_in_two_switches_leaves_the_one_without_an_uplink():
         f"node1# ovn-nbctl add Logical_Switch web ports {UUID.format('wire')}"
     )
     answer = asked(lab, "--no-preview vm1 1.1.1.1")
-    assert "wire is in the switches outside, web" in " ".join([answer["sentence"], *answer["notes"]])
-    assert "SWITCH" not in " ".join(answer["remedy"]) and "remove Logical_Switch outside" not in " ".join(answer["remedy"])
+    assert "wire: is in the switches outside, web" in " ".join([answer["sentence"], *answer["notes"]])
+    assert "remove Logical_Switch web ports" in lab.sh("node1", "pyovn problems").out
 
 
 @pytest.mark.parametrize(("others", "backends"), [(1, "IP:PORT"), (2, "10.0.2.2:80")])
@@ -192,16 +180,10 @@ def test_stated_router_shows_the_physical_network_that_a_port_should_name():
     assert pings(lab, "1.1.1.1")
 
 
-def test_recreated_router_links_no_other_switch_with_vms_and_admits_its_guesses():
-    answer = asked(lab_with("lr-del r1"), "vm1 1.1.1.1")
-    assert "r1-web" in " ".join(answer["remedy"]) and "r1-db" not in " ".join(answer["remedy"])
-    assert any("do not show the old router port's addresses" in note for note in answer["notes"])
-
-
 def test_free_router_port_does_not_go_to_another_tenant_with_its_subnet():
     lab = lab_with("lsp-del web-r1 -- ls-add twin -- lsp-add twin other -- lsp-set-addresses other '02:00:00:00:09:02 10.0.1.9'")
     answer = asked(lab, "--no-hosts other vm2")
-    assert not answer["remedy"] and "seems meant for switch web" in answer["sentence"]
+    assert answer["blanks"] == ["SWITCH"] and "another tenant" in answer["remedy"][0]
 
 
 def test_missing_next_hop_beside_vms_may_be_a_missing_localnet_port():
@@ -221,7 +203,7 @@ def test_path_through_a_port_of_two_routers_is_unknown():
     assert not (answer["reached"] and answer["certain"]), answer
 
 
-@pytest.mark.parametrize(("mapped", "words"), [("rackk2", "physnet1:br-ex,rack2:br-ex"), ("other", "NETWORK:BRIDGE")])
+@pytest.mark.parametrize(("mapped", "words"), [("rackk2", "physnet1:br-ex,rack2:BRIDGE"), ("other", "NETWORK:BRIDGE")])
 def test_switch_with_several_segments_gets_no_localnet_port_that_makes_a_loop(mapped, words):
     lab = lab_with(
         "lsp-set-options outside-physical network_name=rack1 -- lsp-add-localnet-port outside second rack2\n"

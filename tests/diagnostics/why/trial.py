@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pyovn.lab import topology_file
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.real.real_network import RealNetwork
+from tests.diagnostics.fixes import filled
 from tests.diagnostics.why.mistakes import MISTAKES, Mistake
 from tests.diagnostics.why.rare_mistakes import RARE_MISTAKES
 from tests.diagnostics.why.small_network import build, restore, snapshot_of, type_in
@@ -51,7 +52,7 @@ def diagnose(net: Cloud, mistake: Mistake) -> dict:
 def apply_fixes(net: Cloud, mistake: Mistake, found: dict) -> None:
     """Run each suggested fix on the host that it names, until the answer is yes."""
     for _ in range(MAX_REMEDIES):
-        command, _, host = found["remedy"][0].partition("  # on ")
+        command, _, host = filled(found["remedy"][0]).partition("  # on ")
         type_in(net, f"{host or 'node1'}# {command}")
         found = ask(net, mistake, lambda new, old=found: new["reached"] or (new["remedy"] != old["remedy"] and new["row"] == old["row"]))
         if found["reached"]:

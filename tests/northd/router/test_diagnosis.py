@@ -48,7 +48,7 @@ def with_routes(*routes: dict[str, Any]) -> list[Table]:
         ([nb.Copp("copp", name="copp", meters={"arp": "no"})], 'meter "no" of arp does not exist'),
         (router(options={"mac_binding_age_threshold": "soon"}), 'mac_binding_age_threshold "soon" is not'),
         (router(router_port("out", MAC, ipv6_ra_configs={"address_mode": "odd"})), "Invalid address mode [odd] defined"),
-        (router(router_port("out", MAC, peer="no")), 'peer "no" is not a router port that names this port'),
+        (router(router_port("out", MAC, peer="no")), 'peer "no" is not a router port'),
     ],
 )
 def test_each_router_mistake_is_reported_with_a_valid_ovn_nbctl_remedy(rows: list[Table], fact: str) -> None:

@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Fix, Guess
 from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Connect
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.new_links import known_segment, localnet_to, mac_for
+from pyovn.diagnostics.explain.causes.new_links import known_segment, localnet_to, lost_address, mac_for, unused_name
 from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, unlinked, without_subnet
-from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, is_uplink, peer_of, sides_of, subnet_of
+from pyovn.diagnostics.explain.causes.router_rows import Subnet, covers, free_ports, is_uplink, peer_of, sides_of, subnet_of
+from pyovn.diagnostics.explain.known import known_fault
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.words import atom, called, nbctl
+from pyovn.diagnostics.network.words import called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT
@@ -62,15 +62,10 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | No
     row = question.northbound.named(nb.LogicalRouterPort, port.name)
     if row is None or (peer is not None and network.peer(peer) is port):
         return None
-    if named := row.peer:
-        fact = f"the router port {port.name} has the peer {named}"
-        if other := question.northbound.named(nb.LogicalRouterPort, named):
-            if disabled := disabled_router(question, other):
-                return disabled
-            remedy = nbctl("set", "Logical_Router_Port", named, "peer=" + atom(port.name))
-            return Evidence(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
-        remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
-        return Evidence(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
+    if row.peer:
+        other = question.northbound.named(nb.LogicalRouterPort, row.peer)
+        disabled = disabled_router(question, other) if other else None
+        return disabled or known_fault(question, row, "peer")
     return cut_off(question, leg) or unlinked(question, row)
 
 
@@ -78,14 +73,13 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Evide
     """Explain which part of the link between a port's switch and a router is missing."""
     switch = question.network.datapath(port.datapath)
     name = called(switch)
-    subnet, taken = subnet_of(address), {ip for each in question.network.ports(switch.uuid) for ip in ips_of(each)}
-    own = f"{next((each for each in subnet.hosts() if str(each) not in taken), subnet[1])}/{subnet.prefixlen}"
+    subnet = subnet_of(address)
     if cause := _faulty(question, switch, SwitchPortOptions.router_port):
         return cause
     for side in sides_of(question, port.datapath):
         row = peer_of(question, side)
         if row is None:
-            return dangling(question, side, address)
+            return dangling(question, side)
         cause = disabled_router(question, row)
         if cause is not None:
             return cause
@@ -94,22 +88,32 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Evide
         return replace(cause, sentence=fact)
     if free := [row for row in free_ports(question) if covers(row, address)]:
         return unlinked(question, free[0], switch)
-    known = _router_beyond(question)
-    router = known or "r1"
-    mac = mac_for(own)
-    link = "lsp-add-router-port", question.record(switch), f"{name}-{router}", f"{router}-{name}"
     need = Connect(port, address, question.goal.port if port is question.start.port else question.start.port)
-    remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link, need=need)
+    remedy = _new_link(question, switch, subnet).but(need=need)
     return Evidence(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
 
 
+def _new_link(question: Question, switch: Datapath, subnet: Subnet) -> Fix:
+    """The command that links a switch to a router. Only the user knows which networks may be joined, so the router is a blank."""
+    name = called(switch)
+    routers = question.northbound.where(nb.LogicalRouter, columns="name")
+    own = lost_address(question, switch, subnet, None)
+    mac = Blank("MAC") if isinstance(own, Blank) else mac_for(own)
+    router_port = unused_name(question, nb.LogicalRouterPort, f"router-{name}")
+    side = unused_name(question, nb.LogicalSwitchPort, f"{name}-router")
+    link = router_port, mac, own + f"/{subnet.prefixlen}", "--", "lsp-add-router-port", question.record(switch), side, router_port
+    if not routers:
+        # A new router with one port joins nothing.
+        return nbctl("lr-add", "r1", "--", "lrp-add", "r1", *link)
+    return nbctl("lrp-add", _router_beyond(question), *link, joins=True)
+
+
 def _router_beyond(question: Question) -> str:
-    """The name of the other endpoint's router, or else of any router."""
+    """The router of the other endpoint, or else a placeholder."""
     for port in filter(None, (question.goal.port, question.start.port)):
         for side, _ in question.routers(question.network.datapath(port.datapath)):
-            return question.record(question.network.datapath(side.datapath))
-    row = next(iter(question.northbound.where(nb.LogicalRouter)), None)
-    return str(row.name) if row else ""
+            return Guess(question.record(question.network.datapath(side.datapath)), "ROUTER", f"it is the router of {called(port)}")
+    return Blank("ROUTER", [row.name for row in question.northbound.where(nb.LogicalRouter, columns="name")])
 
 
 def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Evidence]:
@@ -134,7 +138,8 @@ def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
     port = network.peer(side) if side and not network.datapath(remote.datapath).is_router else None
     if port and network.datapath(port.datapath).is_router and not has_gateway(port):
         gateways = [host.name for host in all_hosts(network) if runs_controller(host) and ChassisConfig.is_interconn(host.other_config)]
-        yield replace(without_transit_gateway(port.name, min(gateways, default=Blank("HOST"))), fate=Fate.PERHAPS_LOST)
+        host = Guess(min(gateways), "HOST", "it is a gateway for other zones") if gateways else Blank("HOST")
+        yield replace(without_transit_gateway(port.name, host), fate=Fate.PERHAPS_LOST)
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
@@ -178,4 +183,4 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
     record, ports = question.record(switch), _router_ports(question, question.network.ports(switch.uuid))
     cause = missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), record)
     segment = known_segment(question, ports)
-    return replace(cause, remedy=(nbctl(*localnet_to(question, record, called(switch), segment)),)) if segment else cause
+    return replace(cause, remedy=(localnet_to(question, switch, segment),)) if segment else cause

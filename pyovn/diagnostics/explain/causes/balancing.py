@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
 from pyovn.diagnostics.database.ports import Datapath
@@ -56,7 +56,7 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         is_literal = vip in row.vips and not row.vips[vip]
         return Evidence(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
     fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
-    return next(unprobed(question, row, backends, fact), Evidence(fact, decided))
+    return unprobed(question, row, fact) or Evidence(fact, decided)
 
 
 def empty_template(question: Question, leg: Leg) -> Evidence | None:
@@ -84,12 +84,18 @@ def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str,
     values, own = network.template_variables(step.host, step.datapath.uuid)[0], vip.rpartition(":")[0].strip("[]").removeprefix("^")
     decided, value = Row("Chassis_Template_Var", chassis, "variables"), values.get(own, address)
     for name in sorted(set(names) - values.keys()):
-        remedy = _define(question, chassis, name, address if name == own else Blank("IP"))
+        remedy = _define(question, chassis, name, _as_asked(address) if name == own else Blank("IP"))
         return Evidence(f"{chassis} has no template variable {name}", decided, (remedy,))
     is_own = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
     if step.datapath.is_router and not is_own and value != address and (":" in value) == question.ipv6:
-        return Evidence(f"on {chassis}, {own} is {value}, and not {address}", decided, (_define(question, chassis, own, address),))
+        return Evidence(
+            f"on {chassis}, {own} is {value}, and not {address}", decided, (_define(question, chassis, own, _as_asked(address)),)
+        )
     return None
+
+
+def _as_asked(address: str) -> Guess:
+    return Guess(address, "IP", "it is the address that was asked about")
 
 
 def _define(question: Question, chassis: str, variable: str, value: str) -> str:
@@ -186,11 +192,18 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     alike = [
         backends for row in rows for key, backends in row.vips.items() if key.endswith(f":{traffic.port}") and without_port(key) in own
     ]
-    backends = alike[0] if address in own and len(alike) > 1 and len(set(alike)) == 1 else Blank("IP:PORT")
+    backends = (
+        Guess(alike[0], "IP:PORT", "other load balancers have these backends for that port")
+        if address in own and len(alike) > 1 and len(set(alike)) == 1
+        else Blank("IP:PORT")
+    )
     for row in empty:
         if any(row.uuid in balancers_of(network, each) for each in near):
             name = question.balancer_name(row)
-            decided, remedy = Row("Load_Balancer", name, "vips", row.uuid), nbctl("lb-add", name, vip, backends)
+            decided, remedy = (
+                Row("Load_Balancer", name, "vips", row.uuid),
+                nbctl("lb-add", name, Guess(vip, "VIP", "it is the address that was asked about"), backends),
+            )
             yield Evidence(f"{balancer_title(question, row)} has no VIP", decided, (remedy,))
 
 
@@ -319,7 +332,8 @@ def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     address, traffic = question.goal.addresses[0], question.traffic
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     known = next(iter(_vips(question, row).values())).split(",")
-    backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    same_port = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    backends = Guess(same_port, "IP:PORT", "these are the backends of its other VIP, which may not serve that port")
     need = Listen(row, address, traffic.protocol, traffic.port)
     if traffic.protocol == _protocol(row):
         return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.fix import Blank, command
-from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, similar_network, unmapped
+from pyovn.catalogue.fix import Blank, Guess, command
+from pyovn.catalogue.hosts import Host, mapping_fix, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, half_claimed, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
@@ -17,7 +17,6 @@ from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.new_links import localnet_to
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -68,7 +67,7 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield from (cause for cause in port_faults(question, port) if not cause.is_lost and not port.kind)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
             fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
-            home = next((each.name for each in owners(network, rule.logical_ip)), Blank("PORT"))
+            home = next((Guess(each.name, "PORT", "it has the logical_ip") for each in owners(network, rule.logical_ip)), Blank("PORT"))
             if home != port.name:
                 yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
             else:
@@ -103,7 +102,11 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
     hosts = [host for host in all_hosts(network) if bound == {host.uuid}]
     if not hosts:
         return Evidence(fact, column)
-    remedy = _renamed_member(question, column, hosts) or (nbctl("lrp-set-gateway-chassis", port.name, hosts[0].name, HIGHEST),)
+    remedy = _renamed_member(question, column, hosts) or (
+        nbctl(
+            "lrp-set-gateway-chassis", port.name, hosts[0].name, HIGHEST, guess="it is a guess that the port is meant to be a gateway port"
+        ),
+    )
     return Evidence(f"{fact}, but all VMs of its switch are on {hosts[0].title}", column, remedy)
 
 
@@ -131,7 +134,14 @@ def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple
     for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis) if row else ():
         for host in hosts:
             if member.name == f"{column.name}-{host.name}" and member.chassis_name != host.name:
-                return (nbctl("set", "Gateway_Chassis", member.uuid, "chassis_name=" + atom(host.name)),)
+                return (
+                    nbctl(
+                        "set",
+                        "Gateway_Chassis",
+                        member.uuid,
+                        "chassis_name=" + atom(Guess(host.name, "HOST", "the row is called after it")),
+                    ),
+                )
     return ()
 
 
@@ -218,12 +228,6 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
         ports = (port for ports in physical_ports(question.network).values() for port in ports)
         unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
         fault = unmapped(host, networks, all_hosts(question.network), unused, _stated_network(question, switch, host))
-        # A host that maps two networks of one switch on one segment makes a loop.
-        attached = [each.mappings.keys() for each in all_hosts(question.network) if not each.mappings.keys().isdisjoint(networks)]
-        lost = [name for name in unused if any(_is_one_segment(question, name, other) for other in networks)]
-        lost = [name for name in lost if not any(name in mapped for mapped in attached)]
-        if fault and lost and len(networks) > 1 and not any(similar_network(name, unused) for name in networks):
-            fault = _lost_segment(question, localnets[0], lost[-1], fault)
         yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
 
 
@@ -234,13 +238,6 @@ def _stated_network(question: Question, switch: str, host: Host) -> str:
     interfaces = [own for router in network.outside.router for own in router.interfaces]
     stated = {joined(network, own.network) for own in interfaces if any(is_within(address, own.address) for address in used)}
     return min((name for name in host.mappings if {joined(network, name)} == stated), default="")
-
-
-def _lost_segment(question: Question, sibling: LogicalPort, physical: str, cause: Evidence) -> Evidence:
-    """`cause` with the fix that gives a switch of several segments the localnet port for a further one, with the VLAN of a `sibling`."""
-    switch, vlan = question.network.datapath(sibling.datapath), question.network.segment(sibling)[1]
-    remedy = nbctl(*localnet_to(question, question.record(switch), called(switch), (physical, vlan)))
-    return replace(cause, row=Row("Logical_Switch", called(switch), "ports", switch.northbound), remedy=(remedy,))
 
 
 def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:

@@ -8,7 +8,7 @@ from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.explain.causes.outside import applied_rule, rule_row, without_gateway
+from pyovn.diagnostics.explain.causes.outside import SNAT, applied_rule, as_uplink_address, rule_row, without_gateway
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
 from pyovn.diagnostics.explain.causes.routes import nowhere_translated
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -73,7 +73,7 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         if any(own.covers(address_of(seen)) for own in subnets):
             return None
         fact = f"{called(router)} has given it the source {applied.external_ip}, but {uplink.name} has {subnets[0].with_length}"
-        address = atom(str(subnets[0])) if applied.type == "snat" else Blank("EXTERNAL_IP")
+        address = atom(as_uplink_address(subnets[0])) if applied.type == "snat" else Blank("EXTERNAL_IP")
         return Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + address),))
     if seen != there.source:
         return None
@@ -86,10 +86,12 @@ def _by_source(question: Question, there: Leg, uplink: LogicalPort) -> Evidence 
         if prefix is None or rule.type == "snat" or not prefix.has_subnet:
             return None
         fact += f": the {rule.type} rule for {rule.logical_ip} is ignored, because only snat accepts a subnet"
-        return Evidence(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=snat"),))
+        return Evidence(fact, rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + SNAT),))
     if not has_gateway(uplink):
         return None
-    remedy = nbctl("lr-nat-add", question.record(router), "snat", subnets[0], network_of(question, there.source) or there.source)
+    remedy = nbctl(
+        "lr-nat-add", question.record(router), "snat", as_uplink_address(subnets[0]), network_of(question, there.source) or there.source
+    )
     return Evidence(
         f"{fact}, which none of its NAT rules covers", Row("Logical_Router", called(router), "nat", router.northbound), (remedy,)
     )

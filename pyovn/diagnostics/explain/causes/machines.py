@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from pyovn.catalogue import ports
+from pyovn.catalogue import links, ports
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.fix import Blank, Guess
 from pyovn.catalogue.placement import changed_hostname, is_registered, unclaimed
@@ -69,16 +69,19 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
     else:
         fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
         secured = port.security if addresses_in(port.security) and "/" not in "".join(port.security) else ()
-        remedy = nbctl("lsp-set-addresses", port.name, *secured or [Blank("MAC IP") if listed else "unknown"])
+        remedy = nbctl(
+            "lsp-set-addresses",
+            port.name,
+            *secured or [Blank("MAC IP") if listed else Guess("unknown", "MAC IP", "the port may have had addresses")],
+        )
         yield Evidence(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
 def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port has the options of a localnet or router port, but no type."""
-    for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
-        if option in row.options and row.type not in (kind, "l2gateway", "switch") and not port.chassis:
-            remedy = nbctl("lsp-set-type", port.name, kind)
-            yield Evidence(f"{called(port)} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
+    fault = links.missing_type(row, called(port))
+    if fault and not port.chassis:
+        yield fault
 
 
 def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -111,8 +111,10 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
         return Evidence(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
-    leave, join = (("Logical_Switch", question.record(each), "ports", row.uuid if row else Blank("PORT")) for each in (other, switch))
-    return Evidence(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
+    member = row.uuid if row else Blank("PORT")
+    target = Guess(question.record(switch), "SWITCH", "it is the sender's switch")
+    words = "remove", "Logical_Switch", question.record(other), "ports", member, "--", "add", "Logical_Switch", target, "ports", member
+    return Evidence(fact, decided, (nbctl(*words, joins=True),))
 
 
 def no_such_address(question: Question, switch: Datapath, address: str) -> Evidence:

@@ -1,91 +1,124 @@
-"""Lists all causes that keep a packet from arriving, in the order of its path."""
+"""The sources of the causes of a lost packet.
+
+The trace and the facts about the hosts and the outside decide the verdict. The other sources only give a loss a better row and fix,
+because a trace often ends at a consequence of the real fault. Two further sources need a copy of the databases, and so come later:
+the removal of a row (`cli/why/repair.py`) and the database's log (`cli/why/history.py`).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain
 
-from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank, is_testable, northbound_changes
-from pyovn.core.listing import some_of
+from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fix import is_certain, is_testable, northbound_changes
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.lookup import INTERNET
-from pyovn.diagnostics.endpoints.translations import is_inside_address
-from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router, unannounced_router
-from pyovn.diagnostics.explain.causes.balancing import bypassed, emptied_balancers, hairpin, is_mistranslated, wrong_reply_source
+from pyovn.diagnostics.explain.causes.balancing import emptied_balancers
 from pyovn.diagnostics.explain.causes.deleted_ports import deleted_receiver
-from pyovn.diagnostics.explain.causes.dropped import dropped
-from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips, misplaced_floating_ips, wrong_floating_ips
-from pyovn.diagnostics.explain.causes.hosts import host_faults
-from pyovn.diagnostics.explain.causes.lost_replies import blaming_nat, wrong_source
-from pyovn.diagnostics.explain.causes.mac_bindings import contradicted_bindings, stale_bindings
+from pyovn.diagnostics.explain.causes.floating_ips import misplaced_floating_ips
+from pyovn.diagnostics.explain.causes.lost_replies import wrong_source
+from pyovn.diagnostics.explain.causes.mac_bindings import stale_bindings
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.outside import (
-    answered_by_host,
-    decided_elsewhere,
-    private_source,
-    unknown_entry,
-    unknown_outside,
-    untranslated,
-    without_snat,
-)
-from pyovn.diagnostics.explain.causes.permissions import arp_blocked
-from pyovn.diagnostics.explain.causes.physical_routers import former_gateway, unlike_stated_routers
-from pyovn.diagnostics.explain.causes.router_rows import peer_of, sides_of
+from pyovn.diagnostics.explain.causes.outside import decided_elsewhere, unknown_entry
 from pyovn.diagnostics.explain.causes.routes import unused_routes_on_path
-from pyovn.diagnostics.explain.causes.shared_ports import with_shared_ports
-from pyovn.diagnostics.explain.causes.uplinks import answered_without_gateway, cut_off_router, disabled_owner, uplink_faults
-from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.causes.trace import losses
+from pyovn.diagnostics.explain.causes.uplinks import uplink_faults
+from pyovn.diagnostics.explain.known import known_faults
+from pyovn.diagnostics.explain.near_path import key_of, rows_near
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.liveness import doubtful_hosts
-from pyovn.diagnostics.network.view import PHYSICAL
-from pyovn.diagnostics.network.words import nbctl
-from pyovn.diagnostics.outside.segments import physical_ports
-from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.northd.pipeline import Stage
-from pyovn.schemas import nb
-from pyovn.schemas.nb_settings import SwitchPortOptions
 
-NEARBY_FAULTS = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_floating_ips, emptied_balancers)
-"""The searches for a fault beside the path of a lost packet, the most certain first."""
+BESIDE_PATH = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_floating_ips, emptied_balancers)
+"""The searches for a fault that only this packet reveals, the most certain first."""
+MAX_FAULTS = 3
+"""The number of known faults that one answer names."""
+OF_HOSTS = ("Chassis", "Interface", "Port_Binding", "MAC_Binding")
+"""The tables that hosts write."""
 
 
 def causes(question: Question) -> Iterator[Evidence]:
-    """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
+    """Every cause that stops the packet or its reply. The first one is reported as the answer."""
     yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
     yield from unknown_entry(question)
-    if found := list(_on_path(question)):
-        yield from decided_elsewhere(question)
-        if not _is_forbidden(question, found[0]):
-            yield from (replace(each, fate=found[0].fate) for each in (*deleted_receiver(question), *wrong_floating_ips(question)))
-            found[0] = _with_nearby_fault(question, found[0])
-        yield from centralized_floating_ips(question)
-        yield from _blaming_stale_bindings(question, with_shared_ports(question, found))
+    traced = list(losses(question))
+    if not traced:
+        return
+    yield from decided_elsewhere(question)
+    first, *others = traced
+    if question.needs_cause and not is_forbidden(question, first):
+        yield from (replace(each, fate=first.fate) for each in deleted_receiver(question))
+        traced = [*_with_known_faults(question, _with_fault_beside_path(question, first)), *others]
+    yield from _after_stale_bindings(question, traced)
 
 
-def _is_forbidden(question: Question, cause: Evidence) -> bool:
+def is_forbidden(question: Question, cause: Evidence) -> bool:
     """Whether an ACL or port security is the cause. Conntrack drops packets in the same stages, as a consequence of other faults."""
     is_by_conntrack = cause.row is not None and cause.row.table in ("Logical_Switch", "NAT", "Load_Balancer") and not cause.remedy
     return any(leg.is_refused for leg in question.legs) and not is_by_conntrack
 
 
-def _with_nearby_fault(question: Question, cause: Evidence) -> Evidence:
-    """`cause` with the row and the fix of a fault near the path, if it has no fix itself or only one with placeholders. The trace then
-    often shows just a consequence.
-    """
-    if (
-        is_testable(cause.remedy)
-        or len(northbound_changes(cause.remedy)) < len(cause.remedy)
-        or (cause.row and cause.row.table == "Chassis")
-    ):
+def is_of_host(cause: Evidence) -> bool:
+    """Whether a cause lies on a host, and not in the northbound database."""
+    if cause.remedy:
+        return not northbound_changes(cause.remedy)
+    return cause.row is not None and cause.row.table in OF_HOSTS
+
+
+def _blaming(cause: Evidence, fault: Evidence) -> Evidence:
+    """A loss with the row and the fix of the fault behind it."""
+    return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy)
+
+
+def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
+    """`cause` with a fault beside the path, if it has no fix itself, or only one with blanks."""
+    if is_testable(cause.remedy) or is_of_host(cause):
         return cause
-    for fault in chain.from_iterable(search(question) for search in NEARBY_FAULTS):
+    for fault in chain.from_iterable(search(question) for search in BESIDE_PATH):
         if fault.row != cause.row and (is_testable(fault.remedy) or not cause.remedy):
-            return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy)
+            return _blaming(cause, fault)
     return cause
 
 
-def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
+def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
+    """`cause`, followed by the faults that the checks of `pyovn problems` find near the path. The best of them gives `cause` its row and
+    its fix, unless `cause` has a better fix itself. A test may still prefer another one.
+    """
+    faults = known_faults(question, chain(key_of(question, cause.row), rows_near(question)))
+    is_known = any(_is_same_fault(cause, fault) for fault in faults)
+    faults = [fault for fault in faults if not _is_same_fault(cause, fault)]
+    if is_of_host(cause):
+        # A port that no host has bound may be of the wrong type. No other fault of a row explains the state of a host.
+        faults = [fault for fault in faults if _is_same_row(cause, fault)]
+    faults = sorted(faults, key=_quality, reverse=True)[:MAX_FAULTS]
+    if not faults:
+        return [cause]
+    blamed = [_blaming(cause, fault) for fault in faults]
+    alternatives = tuple(each for each in (*blamed, cause) if is_testable(each.remedy))
+    is_better = is_testable(cause.remedy) and not is_testable(faults[0].remedy)
+    if is_known or is_better or is_certain(cause.remedy):
+        return [replace(cause, alternatives=alternatives), *(_as_note(cause, fault) for fault in faults)]
+    return [replace(blamed[0], alternatives=alternatives), *(_as_note(cause, fault) for fault in faults[1:])]
+
+
+def _quality(cause: Evidence) -> tuple[bool, bool, bool]:
+    return is_certain(cause.remedy), is_testable(cause.remedy), bool(cause.remedy)
+
+
+def _as_note(cause: Evidence, fault: Evidence) -> Evidence:
+    return replace(fault, sentence=f"near the path, {fault.sentence}", fate=cause.fate)
+
+
+def _is_same_row(one: Evidence, other: Evidence) -> bool:
+    if one.row is None or other.row is None or one.row.table != other.row.table:
+        return False
+    return one.row.uuid == other.row.uuid if one.row.uuid and other.row.uuid else one.row.name == other.row.name
+
+
+def _is_same_fault(cause: Evidence, fault: Evidence) -> bool:
+    """Whether the trace has already named the row of a fault, and has a fix for it."""
+    return _is_same_row(cause, fault) and bool(northbound_changes(cause.remedy))
+
+
+def _after_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
     """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
     for leg in question.legs:
         stale = [replace(cause, fate=found[0].fate, missing=found[0].missing) for cause in stale_bindings(question, leg)]
@@ -93,104 +126,3 @@ def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterat
         if stale and leg is question.there and not leg.arrived:
             return
     yield from found
-
-
-def _on_path(question: Question) -> Iterator[Evidence]:
-    yield from disabled_owner(question)
-    yield from cut_off_router(question)
-    yield from no_common_path(question)
-    yield from unknown_outside(question)
-    there, back = question.there, question.back
-    if there is not None:
-        if shared := list(answered_by_host(question, there)):
-            yield from (*host_faults(question, there), *shared)
-            return
-        yield from bypassed(question, there)
-        yield from host_faults(question, there)
-        if not there.arrived:
-            # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
-            is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
-            is_unanswered = not there.resolved and there.next_hop == there.destination
-            if is_undelivered or is_unanswered:
-                yield from port_faults(question, question.goal.port or question.receiver(there))
-            if is_unanswered or there.resolved:
-                yield from arp_blocked(question, there)
-            yield from untranslated(question, there)
-            cause = _dropped(question, there)
-            yield blaming_nat(question, there, cause) if there.is_answered_by_router else cause
-        elif back is None:
-            yield from wrong_reply_source(question, there)
-        elif there.seen_source == there.seen_destination:
-            yield hairpin(question, there)
-            return
-        yield from answered_without_gateway(question, there)
-        yield from private_source(question, there)
-        yield from without_snat(question, there)
-        yield from unannounced_router(question, there)
-        yield from _outside(question, there)
-    yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
-    if back is not None:
-        yield from host_faults(question, back)
-        # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
-        # another address, as the VM itself would.
-        is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
-        is_translated = is_mistranslated(question)
-        is_refused = is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
-        sources = list(wrong_reply_source(question, back)) if back.arrived or is_translated or is_refused else []
-        drops = [] if back.arrived else [blaming_nat(question, back, _dropped(question, back))]
-        # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
-        has_no_route = is_translated and (back.tables[-1].stage == Stage.LR_IN_IP_ROUTING or _has_strayed(question, back))
-        yield from (*drops, *sources) if has_no_route else (*sources, *drops)
-        yield from unannounced_router(question, back)
-        yield from _outside(question, back)
-    if question.later is not None and not question.later.arrived:
-        yield _dropped(question, question.later)
-
-
-def _has_strayed(question: Question, back: Leg) -> bool:
-    """Whether a reply has left for a physical network, although its request has not passed one."""
-    if back.arrived or back.departed is None or back.departed.kind not in PHYSICAL or question.there is None:
-        return False
-    return not any(question.network.localnet_at(step.packet[at]) for step in question.there.tables for at in (INPORT, OUTPORT))
-
-
-def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The causes for a packet that leaves for a physical network as it should, but is lost there."""
-    yield from former_gateway(question, leg)
-    yield from unlike_stated_routers(question, leg)
-    yield from contradicted_bindings(question, leg)
-
-
-def _dropped(question: Question, leg: Leg) -> Evidence:
-    """The cause of a drop. It is not certain on a doubtful host, because that host may still have older flows."""
-    cause = dropped(question, leg)
-    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in doubtful_hosts(question.network)
-    return replace(cause, fate=Fate.PERHAPS_LOST) if is_outdated else cause
-
-
-def no_common_path(question: Question) -> Iterator[Evidence]:
-    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
-    the endpoints have no address family in common.
-    """
-    start, goal = question.start, question.goal
-    if question.entry is None:
-        if goal.port:
-            yield from behind_disabled_router(question, goal.port)
-        for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
-            yield from port_faults(question, question.network.port(row.name)) if SwitchPortOptions.network_name in row.options else ()
-        outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
-        reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
-        for switch in physical_ports(question.network):
-            lost = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
-            reason = f": {some_of(lost)} should lead to a router, but its router port does not exist" if lost else reason
-        yield Evidence(f"{outside}no physical network leads to {goal.name}{reason}")
-    elif not start.addresses or not goal.addresses:
-        yield Evidence(f"{(goal if start.addresses else start).name} has no IP address")
-    elif not question.families:
-        kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
-        fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
-        port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
-        remedy = (
-            (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing.upper())),) if port and port.addresses else ()
-        )
-        yield Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

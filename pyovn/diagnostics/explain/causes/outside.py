@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Guess
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
@@ -38,6 +38,12 @@ from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import LoadBalancerOptions
+
+SNAT = Guess("snat", "TYPE", "only that type accepts a subnet")
+
+
+def as_uplink_address(address: object) -> Guess:
+    return Guess(str(address), "EXTERNAL_IP", "it is the address of the router's uplink")
 
 
 def unknown_outside(question: Question) -> Iterator[Evidence]:
@@ -149,7 +155,8 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
     used |= {row.nexthop for row in question.northbound.where(nb.LogicalRouterStaticRoute)}
     used |= {ip for each in network.ports(question.entry.datapath) for ip in ips_of(each)}
     used |= {text_of(ip, ipv6=ipv6) for ip, ipv6 in network.mac_bindings(port.name)}
-    free = next((str(each) for each in address.network.hosts() if str(each) not in used), Blank("EXTERNAL_IP"))
+    unused = (str(each) for each in address.network.hosts() if str(each) not in used)
+    free = next((Guess(each, "EXTERNAL_IP", "no row has this address, but a machine outside may") for each in unused), Blank("EXTERNAL_IP"))
     return question.record(network.datapath(port.datapath)), free
 
 
@@ -211,7 +218,13 @@ def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | N
     # A rule that gives one VM an address of its own differs from a floating IP only in its type.
     is_shared = len(rules) > 1 or any(str(own) == address for _, own in router_addresses(question.network))
     is_floating = not is_shared and owners(question.network, rules[0].logical_ip)
-    return Evidence(fact, rule_row(rules[0], "type"), (nbctl("set", "NAT", rules[0].uuid, "type=dnat_and_snat"),) if is_floating else ())
+    return Evidence(
+        fact,
+        rule_row(rules[0], "type"),
+        (nbctl("set", "NAT", rules[0].uuid, "type=" + Guess("dnat_and_snat", "TYPE", "the rule gives one VM an address of its own")),)
+        if is_floating
+        else (),
+    )
 
 
 def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -251,7 +264,9 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
     port, own = max(routers, key=lambda each: each[0].datapath in passed)
     router = question.network.datapath(port.datapath)
     need = Masquerade(router.name, question.network.datapath(leg.departed.datapath).name, str(own.ip))
-    remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source, need=need)
+    remedy = nbctl(
+        "lr-nat-add", question.record(router), "snat", as_uplink_address(own.ip), network_of(question, source) or source, need=need
+    )
     problem = f"it leaves with its own address {source}, to which external machines cannot reply"
     rules = _sources(question.network, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
@@ -264,7 +279,9 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
         and source != leg.source
     ):
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
-        yield Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + atom(str(own.ip))),))
+        yield Evidence(
+            fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, "external_ip=" + atom(as_uplink_address(own.ip))),)
+        )
     elif fitting is not None:
         fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
@@ -281,9 +298,11 @@ def _not_applied(rule: nb.NAT, fact: str, own: str, subnet: str) -> Evidence:
     """The cause for a rule that covers a source but has not translated it. `own` and `subnet` are those of the router's uplink."""
     prefix = parse_address(rule.logical_ip)
     if rule.type != "snat" and prefix and prefix.has_subnet:
-        return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=snat"),))
+        return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=" + SNAT),))
     is_foreign = rule.type == "snat" and not is_within(rule.external_ip, subnet)
-    return Evidence(fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(own)),) * is_foreign)
+    return Evidence(
+        fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(as_uplink_address(own))),) * is_foreign
+    )
 
 
 def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:

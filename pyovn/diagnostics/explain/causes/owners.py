@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.catalogue.evidence import Row
-from pyovn.catalogue.fix import Fix, northbound_changes, notes_of, offered
+from pyovn.catalogue.fix import Fix, guesses_of, northbound_changes, notes_of, offered
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import Cloud, ids_of
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
@@ -27,7 +27,7 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     direct = northbound_changes(remedy)
     if cloud is not None and direct:
         fix = cloud.fix_for(question.network, direct[0])
-        advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *notes_of(direct))
+        advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *guesses_of(direct), *notes_of(direct))
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its own sentence.
         sentence = fix.sentence if fix.sentence and not found.reached else found.sentence

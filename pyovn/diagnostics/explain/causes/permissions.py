@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
-from pyovn.catalogue.fix import Blank
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
@@ -16,12 +14,13 @@ from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router
 from pyovn.diagnostics.explain.causes.router_rows import peer_of
 from pyovn.diagnostics.explain.causes.sender_groups import unseen_sender
+from pyovn.diagnostics.explain.known import known_fault
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
-from pyovn.diagnostics.network.words import CIDR, atom, called, nbctl, nbctl_rule, nearest, place
+from pyovn.diagnostics.network.words import CIDR, called, nbctl, nbctl_rule, place
 from pyovn.diagnostics.outside.machines import is_on_internet
 from pyovn.diagnostics.reach.flows import lets_pass, tables_in
 from pyovn.diagnostics.reach.mac_hosts import host_of_mac
@@ -29,7 +28,7 @@ from pyovn.diagnostics.reach.matches import is_unreadable
 from pyovn.diagnostics.reach.traffic import NAMES
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.logical.lexer import quote
-from pyovn.logical.symbols import SYMBOLS
+from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -100,7 +99,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in an ACL stage."""
     chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
     acl = acl_behind(question, chosen)
-    is_invalid = acl is None and "ct.inv" in chosen.match
+    is_invalid = acl is None and "ct.inv" in match_uses(chosen.match).fields
     subject = f"{acl.title} {acl.row.action}s" if acl else f"{place(last.datapath)} drops"
     if is_invalid and (found := _tracked_at_localnet(question, leg, last)):
         return _by_datapath(question, last, found) if leg is question.later else found
@@ -114,10 +113,11 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if is_invalid:
         fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
-    if broken := _unreadable(question, chosen):
+    broken = _unreadable(question, chosen)
+    if broken and (fault := known_fault(question, broken, "match")):
         fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=" + atom(_respelled(broken.match))),))
+        return Evidence(f"{fact}: {broken.match}", decided, fault.remedy)
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
     if row is None and not _drops_by_default(question, last.datapath, chosen):
         fact = f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: {chosen.match}"
@@ -130,22 +130,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         acl.with_match(f"{subject} it{_when(question, leg)}"),
         Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid),
     )
-    return _stray_member(question, _port_at(question, leg, last), acl, fact) or Evidence(fact, decided, (_allow(question, leg, last, acl),))
-
-
-def _stray_member(question: Question, port: LogicalPort, acl: HeldAcl, fact: str) -> Evidence | None:
-    """The cause if an ACL for a group of VMs hits a port to a router or a physical network, which is the only such member."""
-    if port.kind in MACHINES or f"@{acl.holder}" not in acl.row.match.split() or owner_of("", acl.row.external_ids):
-        return None
-    group = question.northbound.named(nb.PortGroup, acl.holder)
-    members = question.northbound.among(nb.LogicalSwitchPort, "_uuid", group.ports, columns="name type") if group else []
-    strays = [row for row in members if row.type not in MACHINES]
-    if group is None or len(members) < 2 or [row.name for row in strays] != [port.name]:
-        return None
-    fact += f"; {port.name} is the only member of that group that is not a VM"
-    return Evidence(
-        fact, Row("Port_Group", group.name, "ports", group.uuid), (nbctl("remove", "Port_Group", group.name, "ports", strays[0].uuid),)
-    )
+    return Evidence(fact, decided, (_allow(question, leg, last, acl),))
 
 
 def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evidence:
@@ -190,7 +175,7 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evide
     remedy = nbctl("ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else []))
     # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
     steps = (step for step in question.there.tables if step.datapath is switch) if question.there else ()
-    is_needed = any(step.stage == Stage.LS_IN_LB and "backends=" in step.actions for step in steps)
+    is_needed = any(step.stage == Stage.LS_IN_LB and step.hint for step in steps)
     return Evidence(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
 
 
@@ -242,16 +227,6 @@ def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
             if fitting:
                 return fitting[0]
     return None
-
-
-def _respelled(match: str) -> str:
-    """A match with its one misspelled field corrected, or else the placeholder MATCH."""
-    unknown = [found for found in re.finditer(r'(?<![\w$@^".:-])[a-z][\w.]*(?![\w:"-])', match) if found[0] not in SYMBOLS]
-    for found in unknown if len(unknown) == 1 else []:
-        for field in nearest(found[0], SYMBOLS, 0.6):
-            if not is_unreadable(corrected := match[: found.start()] + field + match[found.end() :]):
-                return corrected
-    return Blank("MATCH")
 
 
 def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
@@ -350,7 +325,7 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if row is not None and row.type == "router" and not port.security:
         # A port that leads to no working router is closed like a disabled one.
         peer = peer_of(question, row)
-        if cause := disabled_router(question, peer) if peer else dangling(question, row, leg.next_hop or leg.destination):
+        if cause := disabled_router(question, peer) if peer else dangling(question, row):
             return cause
     packet, ipv6 = last.packet, last.packet[slot.ETH_TYPE] == ETH_IPV6
     mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -72,7 +73,7 @@ def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[E
                 there = f"on VLAN {own.vlan}" if own.vlan else "without a VLAN"
                 fact = f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name} has {hop} {there}"
                 words = ("set", f"tag_request={own.vlan}") if own.vlan else ("clear", "tag_request", "tag")
-                remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:])
+                remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:], joins=True)
                 yield Evidence(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
 
 
@@ -100,7 +101,9 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
         route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
         if route and route.nexthop == hop:
             fact = f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a physical router"
-            remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(near[0])),) if near else ()
+            remedy = (
+                (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(near[0] if len(near) == 1 else Blank("NEXTHOP", near))),) if near else ()
+            )
             fact += f"; they have {some_of(known)}" if known else ""
             yield Evidence(fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop))
             return

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_interface, ip_network
 
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Fix, Guess
+from pyovn.catalogue.links import route_options
 from pyovn.diagnostics.clouds.needs import RemoveRoute
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -16,8 +17,10 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.network.links import distances
-from pyovn.diagnostics.network.words import nbctl, nbctl_rule
+from pyovn.diagnostics.network.view import OUTWARD, PAIRED
+from pyovn.diagnostics.network.words import called, nbctl, nbctl_rule
 from pyovn.diagnostics.outside.routers import physical_routers, stated_gateways
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
@@ -34,11 +37,6 @@ def static_routes(question: Question, router: Datapath) -> list[nb.LogicalRouter
 def nat_rules(question: Question, router: Datapath) -> list[nb.NAT]:
     row = question.northbound.row(nb.LogicalRouter, router.northbound)
     return question.northbound.among(nb.NAT, "_uuid", row.nat if row else [])
-
-
-def route_options(table: str, policy: str | None = None) -> list[str]:
-    """The `ovn-nbctl` options that select a route's table and policy."""
-    return [f"--route-table={table}"] * bool(table) + ["--policy=src-ip"] * (policy == "src-ip")
 
 
 def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
@@ -121,9 +119,9 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     if receiver is not None:
         far = distances(network, receiver.datapath)
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
-        return min(nearer)[1] if nearer else Blank("NEXTHOP")
+        return Guess(min(nearer)[1], "NEXTHOP", "that router is nearer to the receiver") if nearer else _any_hop(question, leg, router)
     if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (hop := _gateway_router(question, leg, beside)):
-        return hop
+        return Guess(hop, "NEXTHOP", "it is the nearest gateway router")
     outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
     learned = set()
     for port in outward:
@@ -139,7 +137,46 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     if len(known) > 1:
         # Of several neighbors, the one that no other route uses is probably meant.
         known -= {route.nexthop for route in static_routes(question, router)}
-    return known.pop() if len(known) == 1 else Blank("NEXTHOP")
+    if len(known) != 1:
+        return _any_hop(question, leg, router)
+    return Guess(known.pop(), "NEXTHOP", "the router has no other likely neighbor")
+
+
+def _any_hop(question: Question, leg: Leg, router: Datapath) -> Blank:
+    """The placeholder for a next hop. No value can work if the router has no way out."""
+    return Blank("NEXTHOP") if has_way_out(question, leg, router) else Blank("NEXTHOP", [])
+
+
+def new_uplink(question: Question, router: Datapath) -> Fix:
+    """The command that connects a router to one of the switches that lead to a physical network."""
+    network = question.network
+    switches = [question.record(network.datapath(uuid)) for uuid in physical_ports(network)]
+    port = f"{called(router)}-uplink"
+    link = "lsp-add-router-port", Blank("SWITCH", switches), f"to-{port}", port
+    words = "lrp-add", question.record(router), port, Blank("MAC"), Blank("IP/LENGTH"), "--", *link
+    return nbctl(*words, joins=True, advice="only if this router is meant to reach the outside")
+
+
+def has_way_out(question: Question, leg: Leg, router: Datapath) -> bool:
+    """Whether a router has a neighbor that could forward a packet: another router, a physical network, another zone, or a VM other
+    than the sender.
+    """
+    network = question.network
+    for side in network.peers(router.uuid):
+        if network.datapath(side.datapath).is_router:
+            return True
+        for port in network.ports(side.datapath):
+            if port.kind in (*OUTWARD, "switch") or (port.kind in PAIRED and (peer := network.peer(port)) and peer.datapath != router.uuid):
+                return True
+            if not port.kind and port is not leg.port and _may_forward(question, port):
+                return True
+    return False
+
+
+def _may_forward(question: Question, port: LogicalPort) -> bool:
+    """Whether a VM seems to be a router: it is stated as a guest with routes or addresses, or its port accepts other addresses."""
+    is_open = "unknown" in port.addresses or any("/" in entry for entry in port.security)
+    return is_open or port.name in question.network.guests
 
 
 def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import TypeAlias
@@ -97,12 +96,3 @@ def is_uplink(question: Question, port: nb.LogicalRouterPort, taken: Collection[
                 return True
             outer.append(route.nexthop)
     return any(covers(port, address) for address in outer)
-
-
-def is_called_after(port: str, name: str) -> bool:
-    return rest_of_name(port, name) != port
-
-
-def rest_of_name(port: str, name: str) -> str:
-    """The name of a port without that of its switch or router, such as `r1` for `r1-web` and `web`."""
-    return re.sub(rf"^{re.escape(name)}([-_]|$)|[-_]{re.escape(name)}(?=[-_]|$)", "", port, count=1) if name else port

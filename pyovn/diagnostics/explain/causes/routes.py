@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from ipaddress import ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.fix import Blank, Guess
+from pyovn.catalogue.links import route_options
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
@@ -32,6 +33,7 @@ from pyovn.diagnostics.outside.guests import may_use
 from pyovn.diagnostics.outside.routers import external_gateways, stated_routers
 from pyovn.diagnostics.outside.segments import segment_name
 from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.logical.uses import action_uses, match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import GlobalOptions, RouterPortOptions
@@ -90,9 +92,12 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
     words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
-    remedy = nbctl(*commands.route_options(table), *words)
+    remedy = nbctl(*route_options(table), *words)
     fact += (f" in the route table {table}" if table else "") + _denied(question, router, destination)
     cause = cut_off(question, leg) or _in_other_table(question, last, fact)
+    if cause is None and not commands.has_way_out(question, leg, router):
+        fact += ", and no port to a physical network or to another router"
+        return Evidence(fact, Row("Logical_Router", called(router), "ports", router.northbound), (commands.new_uplink(question, router),))
     return cause or Evidence(fact, decided, (remedy,))
 
 
@@ -104,7 +109,13 @@ def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence 
     used = {RouterPortOptions.route_table(row.options) for row in question.northbound.among(nb.LogicalRouterPort, "name", names)}
     for route in routes:
         if route.route_table not in used and route.policy != "src-ip" and is_within(destination, route.ip_prefix):
-            remedy = nbctl("set", ROUTE, route.uuid, "route_table=" + atom(table))
+            remedy = nbctl(
+                "set",
+                ROUTE,
+                route.uuid,
+                "route_table=" + atom(table),
+                guess="it is a guess that the route, and not a port, has the wrong table",
+            )
             fact += f"; its route {route.ip_prefix} is in the table {route.route_table}, which no port uses"
             return Evidence(fact, route_row(router, route, "route_table"), (remedy,))
     return None
@@ -124,7 +135,7 @@ def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 def _marker(leg: Leg, policy: nb.LogicalRouterPolicy) -> str:
     """A clause about the rule that has set the mark which a policy matches; empty if it matches none."""
     for step in reversed(leg.tables):
-        if "pkt.mark" in policy.match and "pkt.mark =" in step.actions:
+        if "pkt.mark" in match_uses(policy.match).fields and action_uses(step.actions).loaded("pkt.mark") is not None:
             kind = "routing policy" if step.datapath.is_router else "QoS rule"
             return f"; a {kind} of {place(step.datapath)} has marked it: {step.match}"
     return ""
@@ -156,7 +167,26 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     is_nobody = cause.is_lost and not cause.remedy
     if not is_nobody:
         return cause
-    return nowhere_translated(question, leg) or only_for_snat(question, leg, last) or cause
+    return nowhere_translated(question, leg) or only_for_snat(question, leg, last) or _by_own_subnet(question, here, port, cause)
+
+
+def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort | None, cause: Evidence) -> Evidence:
+    """`cause` with the subnet of a router port that has led a packet to a dead end, if that subnet wins over a static route.
+
+    The subnet is blamed only if no VM uses it, because otherwise the address is just a free one.
+    """
+    routing = next((step for step in reversed(steps) if step.stage == Stage.LR_IN_IP_ROUTING), None)
+    side = question.network.peer(port) if port else None
+    routes = commands.routes_for(question, routing) if routing else []
+    if routing is None or port is None or side is None or not routes:
+        return cause
+    subnets = [own for own in addresses_in(port.addresses) if own.covers(address_of(destination_of(routing)))]
+    machines = question.network.ports(side.datapath, "")
+    if not subnets or any(subnets[0].covers(each) for machine in machines for each in addresses_in(machine.addresses)):
+        return cause
+    reason = f"{called(routing.datapath)} sends it there because the subnet {subnets[0].with_length} of {port.name}"
+    sentence = f"{cause.sentence}; {reason} wins over its route {routes[0].ip_prefix} via {routes[0].nexthop}"
+    return replace(cause, sentence=sentence, row=Row("Logical_Router_Port", port.name, "networks"))
 
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
@@ -197,7 +227,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     if port.kind not in PHYSICAL:
         fact = f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}"
         return replace(chosen, sentence=fact, fate=lost_if(not missing), missing=missing)
-    if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
+    route = question.northbound.row(nb.LogicalRouterStaticRoute, chosen.row.uuid) if chosen.row and chosen.row.table == ROUTE else None
+    if route and route.ip_prefix.endswith("/0") and receiver is not None:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         for router in stated_routers(question.network, port.datapath)[:1]:
             fact += f", and {lacks_route(question.network, router, leg.seen_destination)}"
@@ -241,7 +272,9 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
         if row is not None and is_within(address, row.logical_ip):
             port = question.network.port(row.logical_port or "")
             own = [each for each in ips_of(port) if (":" in each) == question.ipv6] if port else []
-            remedy = nbctl("set", "NAT", row.uuid, "logical_ip=" + atom(own[0] if own else Blank("IP")))
+            remedy = nbctl(
+                "set", "NAT", row.uuid, "logical_ip=" + atom(Guess(own[0], "IP", "the rule's logical_port has it") if own else Blank("IP"))
+            )
             decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
             return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
     return None

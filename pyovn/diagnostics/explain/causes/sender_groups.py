@@ -5,7 +5,6 @@ from __future__ import annotations
 from pyovn.catalogue.acls import only_local_senders, sender_groups
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import Need
-from pyovn.catalogue.upstream import NAMED
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.explain.packet_trace import TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -14,6 +13,7 @@ from pyovn.logical.annotate import annotate
 from pyovn.logical.evaluate import evaluate
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
+from pyovn.logical.uses import match_uses
 from pyovn.schemas import nb, sb
 
 
@@ -37,13 +37,15 @@ def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None,
 
 
 def _matches_with_all_members(question: Question, table: TraceStep, match: str) -> bool:
-    addresses, ports = {}, {}
-    for sign, name in NAMED.findall(match):
-        if sign == "$" and (address_set := question.southbound.named(sb.AddressSet, name)):
+    uses = match_uses(match)
+    addresses = {}
+    for name in uses.address_sets:
+        if address_set := question.southbound.named(sb.AddressSet, name):
             addresses[name] = address_set.addresses
-        elif sign == "@":
-            group = question.southbound.named(sb.PortGroup, f"{table.datapath.key}_{name}")
-            ports[name] = group.ports if group else ()
+    ports = {}
+    for name in uses.port_groups:
+        group = question.southbound.named(sb.PortGroup, f"{table.datapath.key}_{name}")
+        ports[name] = group.ports if group else ()
     scope = Scope(addresses, ports)
     try:
         return evaluate(annotate(parse(match, scope), scope), table.packet, question.network.port_number)

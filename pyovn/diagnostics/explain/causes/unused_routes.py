@@ -6,14 +6,15 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.catalogue.fix import Blank
+from pyovn.catalogue.links import foreign_output_port
 from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes import router_ports
 from pyovn.diagnostics.explain.causes.hosts import gateway_faults
-from pyovn.diagnostics.explain.causes.new_links import former_router, gateway_host
-from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of, route_options, static_routes
+from pyovn.diagnostics.explain.causes.new_links import gateway_host
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of, static_routes
 from pyovn.diagnostics.explain.causes.router_rows import dangling_sides, free_ports, subnet_of, subnet_on, wanted_by
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, is_within, parse_address
@@ -53,8 +54,8 @@ def without_way(question: Question, router: Datapath, route: nb.LogicalRouterSta
     if name and name not in [port.name for port in ports]:
         row = question.northbound.named(nb.LogicalRouterPort, name)
         cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
-        fact, remedy = f"its output_port {name} is not a port of this router", _without_output_port(question, router, route)
-        return cause or Evidence(fact, route_row(router, route, "output_port"), (remedy,))
+        is_shared = len(question.northbound.where(nb.LogicalRouter, "static_routes", route.uuid, columns="")) > 1
+        return cause or foreign_output_port(route, called(router), question.record(router), is_shared=is_shared)
     if name:
         # Any address of the right family will do, and each port has a link-local IPv6 address.
         ports = [port for port in ports if port.name == name]
@@ -87,20 +88,9 @@ def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterS
     for side, switch in dangling_sides(question):
         if not wanted_by(side) or route.output_port not in (None, wanted_by(side)):
             continue
-        former = former_router(question, side, subnet_on(question, switch, route.nexthop))
-        is_own = former is not None and former.uuid == router.northbound
-        if is_own and (route.output_port or _has_next_hop(question, router, switch, route.nexthop)):
-            return router_ports.dangling(question, side, route.nexthop)
+        if route.output_port or _has_next_hop(question, router, switch, route.nexthop):
+            return router_ports.dangling(question, side)
     return None
-
-
-def _without_output_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
-    """The command that frees a route of its `output_port`. If another router has the same row, this one gets a route of its own."""
-    if len(question.northbound.where(nb.LogicalRouter, "static_routes", route.uuid, columns="")) < 2:
-        return nbctl("clear", ROUTE, route.uuid, "output_port")
-    record, options = question.record(router), route_options(route.route_table, route.policy)
-    removal = "remove", "Logical_Router", record, "static_routes", route.uuid
-    return nbctl(*removal, "--", *options, "--may-exist", "lr-route-add", record, route.ip_prefix, route.nexthop)
 
 
 def _session_row(session: nb.BFD, column: str) -> Row:
@@ -116,7 +106,10 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
     session = next(iter(sessions), None)
     if session is None or session.dst_ip != route.nexthop:
         return None
-    decided, remedy = route_row(router, route, "bfd"), nbctl("clear", ROUTE, route.uuid, "bfd")
+    decided, remedy = (
+        route_row(router, route, "bfd"),
+        nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD"),
+    )
     ports = _ports(question, router)
     port = next(
         (each for each in ports if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))), None

@@ -12,12 +12,12 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.translations import is_inside_address, translating
 from pyovn.diagnostics.explain.causes.attachments import lacks_localnet, without_localnet
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.new_links import former_router, is_meant_as_uplink
+from pyovn.diagnostics.explain.causes.new_links import is_meant_as_uplink
 from pyovn.diagnostics.explain.causes.outside import without_gateway
 from pyovn.diagnostics.explain.causes.physical_routers import on_other_vlan
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
-from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, unlinked
-from pyovn.diagnostics.explain.causes.router_rows import covers, dangling_sides, free_ports, has_address, router_of, routes_of, subnet_of
+from pyovn.diagnostics.explain.causes.router_ports import disabled_router, unlinked
+from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, has_address, router_of, routes_of, subnet_of
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, without_way
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -84,7 +84,7 @@ def cut_off_router(question: Question) -> Iterator[Evidence]:
 
 
 def uplink_faults(question: Question) -> Iterator[Evidence]:
-    """The faults of the uplinks that the routers on a request's path have, or had, in the subnet of its destination."""
+    """The faults of the uplinks that the routers on a request's path have in the subnet of its destination."""
     there, northbound = question.there, question.northbound
     if there is None or not there.resolved:
         return
@@ -94,16 +94,6 @@ def uplink_faults(question: Question) -> Iterator[Evidence]:
         for port in northbound.among(nb.LogicalRouterPort, "_uuid", router.ports):
             if covers(port, there.destination) and is_meant_as_uplink(question, port):
                 yield from _link_faults(question, port)
-        for side, _ in dangling_sides(question):
-            former = former_router(question, side)
-            is_near = any(is_within(route.nexthop, str(subnet_of(there.destination))) for route in routes_of(question, router))
-            if former and former.uuid == router.uuid and is_near and _is_physical(question, side):
-                yield dangling(question, side, there.destination)
-
-
-def _is_physical(question: Question, side: nb.LogicalSwitchPort) -> bool:
-    port = question.network.port(side.name)
-    return port is not None and bool(question.network.localnets(port.datapath))
 
 
 def _without_gateways(question: Question, leg: Leg) -> Iterator[Evidence]:

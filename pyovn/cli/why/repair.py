@@ -1,0 +1,107 @@
+"""Looks for a repair on a copy of the databases: first among the fixes of an answer, and then among the removals."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fix import is_testable, notes_of
+from pyovn.cli.why.remedy import apply_fixes, tried, with_other_traffic
+from pyovn.cli.why.text import TESTING
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.result import Answer, Leads, Suggestion, Verdict
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.policy.preview import Preview
+
+_NO_LEADS = Leads()
+
+
+class Copy(NamedTuple):
+    """A copy of the databases, and the way to ask the user's question in it."""
+
+    preview: Preview
+    ask: Callable[..., Answer]
+    """Takes whether the hosts count, and optionally `needs_cause`."""
+    on_hosts: bool
+    max_steps: int | None
+    max_names: int
+    progress: Callable[[str], None]
+
+
+def repaired(answer: Answer, copy: Copy) -> Answer:
+    """The answer with its fix tested. If no fix passes its test, the answer may get a suggestion instead."""
+    leads = answer.leads or _NO_LEADS
+    answer = _with_working_alternative(answer, leads, copy)
+    if is_testable(answer.remedy):
+        answer = tried(
+            answer,
+            copy.preview,
+            copy.ask,
+            on_hosts=copy.on_hosts,
+            max_steps=copy.max_steps,
+            max_names=copy.max_names,
+            progress=copy.progress,
+        )
+        if answer.remedy or answer.leads is None or not leads.removals:
+            return answer
+        copy.preview.roll_back()
+    if not leads.removals or _passes(copy, leads, on_hosts=copy.on_hosts):
+        return answer
+    for number, removal in enumerate(leads.removals, 1):
+        copy.progress(f"looking for a row that is in the way: trial {number} of at most {len(leads.removals)}")
+        after = _passes_after(removal.remedy, copy, leads, on_hosts=copy.on_hosts)
+        if after is not None:
+            return _with_suggestion(answer, after, removal, copy)
+        copy.preview.roll_back()
+    return answer
+
+
+def _passes(copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
+    """The answer in the copy, if it is a plain *yes*."""
+    try:
+        after = copy.ask(on_hosts, needs_cause=False)
+    except Unclear:
+        return None
+    is_yes = after.verdict is Verdict.YES and after.always is not False
+    return after if is_yes and not leads.misses_target(after) else None
+
+
+def _passes_after(fixes: Sequence[str], copy: Copy, leads: Leads, *, on_hosts: bool) -> Answer | None:
+    if apply_fixes(fixes, copy.preview):
+        return None
+    return _passes(copy, leads, on_hosts=on_hosts)
+
+
+def _with_working_alternative(answer: Answer, leads: Leads, copy: Copy) -> Answer:
+    """The answer with the row and the fix of the first alternative that lets the traffic pass. Its first line has been printed already,
+    so the alternative's sentence becomes a note.
+    """
+    alternatives = leads.alternatives
+    # The last one is tested in any case if it is the answer's own.
+    if alternatives and alternatives[-1].remedy == answer.remedy:
+        alternatives = alternatives[:-1]
+    for other in alternatives:
+        copy.progress(f"{TESTING}: trying another one")
+        works = _passes_after(other.remedy, copy, leads, on_hosts=False)
+        copy.preview.roll_back()
+        if works and other.remedy == answer.remedy:
+            break
+        if works:
+            notes = (note for note in answer.notes if note not in notes_of(answer.remedy))
+            reason = f"a test shows that another fix works: {other.sentence}"
+            return replace(answer, row=other.row, remedy=other.remedy, notes=(reason, *notes), advice=())
+    return answer
+
+
+def _with_suggestion(answer: Answer, after: Answer, removal: Evidence, copy: Copy) -> Answer:
+    """The answer with a removal that has let the traffic pass in the copy."""
+    assert removal.row is not None
+    copy.progress("looking for other traffic that the removal opens or closes")
+    untested = replace(answer, remedy=removal.remedy, effect="the traffic passes in a test copy of the network", advice=())
+    tested = with_other_traffic(untested, answer, after, copy.preview, max_steps=copy.max_steps, max_names=copy.max_names)
+    sentence = f"the traffic passes without {removal.sentence}, but only you can tell whether that is needed"
+    # A cloud would bring the row back.
+    commands = () if answer.leads and answer.leads.is_of_cloud else tested.remedy
+    suggestion = Suggestion(removal.row, sentence, commands, tested.effect, tested.opens, tested.closes)
+    return replace(answer, suggestion=suggestion, ports_briefly=tested.ports_briefly)
