@@ -75,7 +75,24 @@ def use_database_of_host(call: QuestionRun) -> bool:
     if not remote:
         return False
     call.options = {**tls_files, **call.options, "sb": remote}
+    _check_southbound(call)
     return "nb" not in call.options and "OVN_NB_DB" not in call.env
+
+
+def _check_southbound(call: QuestionRun) -> None:
+    """Raise `CommandError` after a short time if this host is cut off, as the one at the end of a dead tunnel may well be."""
+    system = call.host.system()
+    assert system is not None
+    try:
+        with closing(system):
+            _node(call, system).try_southbound(call.remote(SOUTHBOUND))
+    except CannotCheck as error:
+        raise CommandError(f"cannot probe without the southbound database: {error}; run pyovn doctor") from None
+
+
+def _node(call: QuestionRun, system: System) -> Node:
+    tls_files = {name: value for name, value in call.options.items() if name in TLS_OPTIONS}
+    return Node(system, call.env, {**tls_files, "sb": call.remote(SOUTHBOUND)})
 
 
 def run(
@@ -181,8 +198,7 @@ def _probe(call: QuestionRun, asked: Asked, predicted: Answer, words: Sequence[s
 
 def _host(call: QuestionRun, system: System, network: ReadNetwork) -> NodeProbeHost | None:
     """None if this machine is no host."""
-    tls_files = {name: value for name, value in call.options.items() if name in TLS_OPTIONS}
-    node = Node(system, call.env, {**tls_files, "sb": call.remote(SOUTHBOUND)})
+    node = _node(call, system)
     if not node.is_host:
         return None
 

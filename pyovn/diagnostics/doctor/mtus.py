@@ -82,13 +82,13 @@ def _of_switches(node: Node) -> Iterator[Finding]:
 def narrow_underlay(node: Node, tunnel: vswitch.Interface, size: int) -> Fault | None:
     """The fault if a device of this host is too narrow for a VM's packets of this size in a tunnel."""
     device = underlay_device(node, tunnel)
-    hops = _underlay(node, device["ifname"], device["mtu"]).hops
+    way = _underlay(node, device["ifname"], device["mtu"])
     needed = size + overhead(tunnel)
-    narrowest = min(hops)
-    if narrowest.mtu >= needed:
+    narrowest = min(way.hops)
+    if max(way.sure_mtu, narrowest.mtu) >= needed:
         return None
     problem, evidence, advice = small_mtu("the tunnels", narrowest.name, narrowest.mtu, overhead(tunnel))
-    first, *others = (_widening(hop, needed) for hop in hops if hop.mtu < needed)
+    first, *others = (_widening(hop, needed) for hop in way.hops if hop.mtu < needed)
     return Fault(problem, evidence, first.but(shell="".join(f" && {each}" for each in others), advice=f"or {advice}"))
 
 

@@ -225,9 +225,11 @@ class NodeProbeHost:
         with_router = {row.chassis for row in bound if row.datapath in near}
         return frozenset(ip for host in hosts if host.uuid in with_router for ip in host.ips)
 
-    def sending_fault(self, tunnel: Tunnel) -> Fault | None:
+    def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
         node, interface = self._node, self._interface(tunnel)
-        for is_outgoing in (True, False):
+        # Some of eBPF's packets bypass the firewall, so a chain is not blamed for packets that have passed it.
+        directions = (False,) if has_left else (True, False)
+        for is_outgoing in directions:
             if fault := tunnel_faults.firewall_fault(node, interface, self.name, is_outgoing=is_outgoing):
                 return fault
         with suppress(CannotCheck):

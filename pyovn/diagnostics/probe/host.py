@@ -176,8 +176,10 @@ class ProbeHost(Protocol):
 
     def learned_mac(self, router_port: str, address: str) -> LearnedMac | None: ...
 
-    def sending_fault(self, tunnel: Tunnel) -> Fault | None:
-        """The setting or state of this host that stops a tunnel's packets, in either direction."""
+    def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
+        """The setting or state of this host that stops a tunnel's packets, in either direction. `has_left` says whether they were
+        seen on their way out.
+        """
 
     def receiving_fault(self, tunnel: Tunnel, source: str) -> Fault | None:
         """The reason why this host drops a tunnel's packets that arrive from an address."""

@@ -104,7 +104,7 @@ def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
     if not own.requests:
         problem = f"the bridge {bridge} does not pass frames on to the physical network {uplink.network}"
         evidence = f"{request} from {link.port} leaves by none of its devices"
-        return Fault(problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}")
+        return Fault(problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}", is_in_switch=True)
     if by_card and by_card.reply:
         mac = format_mac(own.probe.source.mac)
         problem = f"the physical network {uplink.network} does not accept the MAC address {mac} of {link.port}"

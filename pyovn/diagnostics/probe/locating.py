@@ -72,14 +72,15 @@ class Locator:
         if not self._path.is_watched:
             return self._unlocated(f"the probe gets no reply, and {name} has devices on which it cannot be captured")
         advice = f"run `pyovn doctor` on {name}, which checks ovn-controller, the flows and the ports"
-        return Outcome(LOCATED, f"the switch of {name} drops {subject}, although the logical flows let it pass", advice=advice)
+        sentence = f"the switch of {name} drops {subject}, although the logical flows let it pass"
+        return Outcome(LOCATED, sentence, advice=advice, is_in_switch=True)
 
     def _not_passed_on(self, trial: Trial) -> Outcome:
         path = self._path
         if (arrival := path.arrival(trial.requests)) and (fault := self._arrival_fault(arrival)):
             return self._found(fault)
         tunnel = path.next_tunnel()
-        if tunnel and (fault := self._host.sending_fault(tunnel) or self._through(tunnel).fault):
+        if tunnel and (fault := self._tunnel_fault(self._through(tunnel), tunnel, has_left=False)):
             return self._found(fault, may_wait=True)
         for link in path.links():
             if fault := probe_link(self._session, link).fault:
@@ -112,7 +113,7 @@ class Locator:
         if any(each.outer and each.is_outgoing for each in trial.replies):
             return self._unlocated("the probe is answered, but its reply is lost after it has left this host")
         tunnel = self._path.next_tunnel(for_reply=True)
-        if tunnel and (fault := self._host.sending_fault(tunnel)):
+        if tunnel and (fault := self._host.sending_fault(tunnel, has_left=False)):
             return self._found(fault)
         return self._dropped_here("the reply to the probe")
 
@@ -148,9 +149,15 @@ class Locator:
             self._session.steps.append(f"the tunnel alone works: the router on {tunnel.host} answered {ping} through it")
         return result
 
+    def _tunnel_fault(self, result: TunnelResult, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
+        """The fault that the test of a tunnel has found. If it could not be tested, the one that this host shows."""
+        if result.works or result.fault:
+            return result.fault
+        return self._host.sending_fault(tunnel, has_left=has_left)
+
     def _beyond_tunnel(self, tunnel: Tunnel) -> Outcome:
         result = self._through(tunnel)
-        if fault := result.fault or (None if result.works else self._host.sending_fault(tunnel)):
+        if fault := self._tunnel_fault(result, tunnel, has_left=True):
             return self._found(fault, may_wait=True)
         causes = [f"the switch of {tunnel.host}", self._causes_at_end()]
         if result.works:

@@ -9,7 +9,7 @@ from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.probe_result import ProbeResult
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
-from pyovn.diagnostics.explain.verdict import NO, YES, judged
+from pyovn.diagnostics.explain.verdict import NO, UNCONFIRMED, YES, judged
 from pyovn.diagnostics.probe.fault import Fault
 
 ANSWERED, LOCATED, UNLOCATED = Fate.ARRIVES, Fate.LOST, Fate.PERHAPS_LOST
@@ -24,10 +24,12 @@ class Outcome(NamedTuple):
     advice: str = ""
     wait_on: Sequence[str] = ()
     """The hosts on which the same command can show more."""
+    is_in_switch: bool = False
+    """Whether this host's switch loses the probe. The checks of the host may already have found the reason."""
 
 
 def located(fault: Fault, wait_on: Sequence[str] = ()) -> Outcome:
-    return Outcome(LOCATED, fault.problem, fault.fix, fault.advice, wait_on)
+    return Outcome(LOCATED, fault.problem, fault.fix, fault.advice, wait_on, fault.is_in_switch)
 
 
 def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> Answer:
@@ -40,9 +42,12 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
         return _overturned(answer, disagreement)
     if outcome.fate is ANSWERED:
         return _confirmed(answer, outcome.sentence)
-    fixes = (outcome.fix,) if outcome.fix else ()
-    answer = _overturned(answer, Evidence(outcome.sentence, remedy=fixes, fate=outcome.fate))
+    fixes: tuple[str, ...] = (outcome.fix,) if outcome.fix else ()
     advice = [outcome.advice] if outcome.advice else []
+    if outcome.is_in_switch and predicted.verdict is UNCONFIRMED and predicted.remedy:
+        fixes = predicted.remedy
+        advice = []
+    answer = _overturned(answer, Evidence(outcome.sentence, remedy=fixes, fate=outcome.fate))
     if result.wait_on:
         advice.append(f"to follow the probe, start `{result.command}` on {' and on '.join(result.wait_on)}, and then send it again")
     if not advice and not fixes:

@@ -83,7 +83,8 @@ def _result(host: ProbeHost, tunnel: Tunnel, trial: Trial, *, is_due: bool) -> T
         evidence = f"a small ping through {tunnel.name} is answered, and one of {size} bytes is not"
         return TunnelResult(fault=host.narrow_tunnel(tunnel, size, evidence))
     evidence = f"{trial.tries} pings through {tunnel.name} got no reply"
-    return TunnelResult(fault=host.sending_fault(tunnel) or host.silent_tunnel(tunnel, evidence))
+    has_left = any(each.outer for each in trial.requests)
+    return TunnelResult(fault=host.sending_fault(tunnel, has_left=has_left) or host.silent_tunnel(tunnel, evidence))
 
 
 def _returned(host: ProbeHost, tunnel: Tunnel, source: str, *, is_due: bool) -> TunnelResult:

@@ -113,12 +113,14 @@ def test_local_guest_with_another_address_is_a_no(net, undo):
     assert (status, text.splitlines()[0][:50]) == (1, "no: vm4 does not answer for its address 10.0.1.4: "), text
 
 
+@LONG
 def test_vlan_that_the_wire_does_not_carry_is_named(net, undo):
     undo(filter_frames(net, "n1", "eth1", lambda frame: frame[12:14] != b"\x81\x00"))
     status, text = probe(net, "p1 1.1.1.1 icmp")
     assert status == 1 and "172.16.1.1, a neighbor of p1" in text and "was sent out of eth1 with VLAN 100" in text, text
 
 
+@LONG
 def test_next_hop_that_the_router_has_never_learned_is_not_blamed_on_the_switch(net, undo):
     undo(filter_frames(net, "outside", "eth0", lambda frame: False))
     net.must("n1", "ovn-sbctl --all destroy MAC_Binding")
@@ -126,6 +128,14 @@ def test_next_hop_that_the_router_has_never_learned_is_not_blamed_on_the_switch(
     status, text = probe(net, "vm3 1.1.1.1 icmp", "n2")
     assert (status, text.splitlines()[0]) == (1, "no: the next hop 172.16.0.1 of r1-outside does not answer the router"), text
     assert "pyovn doctor --probe  # on n1" in text
+
+
+@LONG
+def test_loss_in_this_hosts_bridge_gets_the_fix_of_its_checks(net, undo):
+    undo("n1", "ovs-vsctl clear Port eth1 trunks")
+    net.must("n1", "ovs-vsctl set Port eth1 trunks=0")
+    answer = json.loads(probe(net, "--json p1 p2 icmp")[1])
+    assert (answer["certain"], answer["remedy"]) == (True, ["ovs-vsctl add Port eth1 trunks 100"])
 
 
 def test_filter_of_mac_addresses_is_told_from_a_dead_next_hop(net, undo):

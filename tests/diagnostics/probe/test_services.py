@@ -107,6 +107,7 @@ def test_metadata_service_has_to_listen(net, undo):
     assert probe(net, "vm1 metadata")[0] == 0
 
 
+@LONG
 def test_size_is_compared_with_the_gateway_mtu(net):
     nb(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1300")
     status, text = why(net, "--size=1301 vm1 1.1.1.1 tcp/443")

@@ -55,3 +55,10 @@ def test_waiting_ends_without_a_probe_and_ignores_other_traffic(net):
     net.must("vm1", "ping -c 20 10.0.2.2 &")
     status, text = probe(net, "vm1 vm2 icmp", "n2")
     assert status == 2 and "no probe has arrived on n2" in text, text
+
+
+def test_host_that_is_cut_off_says_so_instead_of_waiting(net, undo):
+    undo(net.underlay.filtered.clear)
+    net.underlay.filtered.add((net.nodes["n2"].address, 6642))
+    status, text = probe(net, "vm1 vm2 icmp", "n2")
+    assert status == 2 and text.startswith("pyovn why: cannot probe without the southbound database: tcp:192.168.0.1:6642"), text
