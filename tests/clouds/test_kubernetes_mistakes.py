@@ -47,6 +47,17 @@ def test_healthy_cluster_raises_no_alarm(site, cloud, shop, operator):
     assert_no_alarm(cloud.nodes)
 
 
+def test_probes_of_pods_are_answered(site, shop, operator):
+    for target, traffic in (
+        (shop.web.addresses[1], "tcp/80"),
+        (shop.far.addresses[0], "tcp/80"),
+        (shop.service, "tcp/80"),
+        (WORLD, "tcp/22"),
+    ):
+        site.reaches(shop.app, target, traffic)
+        operator.ask(f"--probe shop/app {target} {traffic}", "and got a SYN-ACK", status=0)
+
+
 def test_namespace_denies_all_ingress(cloud, shop, operator):
     isolate(cloud, "Ingress")
     operator.repair(Connection(shop.app, shop.web.addresses[0], "tcp/443"), "shop/app shop/web tcp/443", "NetworkPolicy shop/closed")

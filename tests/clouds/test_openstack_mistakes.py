@@ -92,6 +92,30 @@ def test_healthy_cloud_raises_no_alarm(site, cloud, shop, operator):
     assert_no_alarm([cloud.central, *cloud.hosts])
 
 
+def test_probes_of_instances_are_answered(site, cloud, shop, operator):
+    web, app = shop.web, shop.app
+    for target in (app.ip, app.ip6, WORLD):
+        site.reaches(web, target, "tcp/22")
+        operator.ask(f"--probe web {target} tcp/22", "and got a SYN-ACK", on=web.host, status=0)
+    for service in ("dhcp", "metadata"):
+        operator.ask(f"--probe web {service}", "probe:", on=web.host, status=0)
+    operator.ask("--probe web dns app", f"a DNS query for app.cloud.test from {web.ip}", on=web.host, status=0)
+    for host in cloud.hosts:
+        assert "fault:" not in host.run("pyovn doctor --probe").stdout
+
+
+def test_probe_finds_a_firewall_between_the_hosts(site, shop, operator):
+    chain = "add table bridge wire; add chain bridge wire c { type filter hook forward priority 0; }"
+    site.fabric.sh(f"nft '{chain}; add rule bridge wire c udp dport 6081 drop'")
+    try:
+        done = shop.web.host.run(f"pyovn why --probe web {shop.app.ip} tcp/22")
+    finally:
+        site.fabric.sh("nft delete table bridge wire")
+    assert done.returncode == 1 and "tunnel" in done.stdout.splitlines()[0], done.stdout
+    eventually(Connection(shop.web, shop.app.ip, "tcp/22").passes)
+    eventually(Connection(shop.web, WORLD, "tcp/22").passes)
+
+
 def test_no_rule_at_a_floating_ip(site, shop, operator):
     asked = Connection(site.outside, shop.public.address, "tcp/443")
     operator.repair(asked, f"internet {asked.address} tcp/443", "security groups of web", f"CIDR {shop.own.id}", CIDR=f"{UPLINK}/32")
