@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 from zlib import crc32
 
+from pyovn.core.number import whole_number
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End, guest_addresses
@@ -14,9 +15,11 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.traces import traced
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, address_of, allowed_by, mac_in
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.outside.leases import with_options
 from pyovn.diagnostics.probe.packets import NAME_SERVERS, DhcpDiscover, DhcpSolicit, DnsQuery, Ping, Probe, Syn
 from pyovn.diagnostics.reach.parties import member_of
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
+from pyovn.logical.uses import action_uses
 from pyovn.packet import dns
 from pyovn.packet.address import link_local
 from pyovn.packet.flow import ICMP, TCP, UDP
@@ -42,6 +45,19 @@ class Plan(NamedTuple):
     @property
     def question(self) -> Question:
         return self.attempts[0]
+
+    @property
+    def offered_mtu(self) -> int:
+        """The MTU that DHCP gives to the receiver; 0 if that is not known."""
+        receivers = (each.there.departed for each in self.attempts if each.there and each.there.departed)
+        mtus = (whole_number(row.options.get("mtu", ""), 0) for _, row in with_options(self.question.network, receivers))
+        return min(filter(None, mtus), default=0)
+
+    @property
+    def has_gateway_mtu(self) -> bool:
+        """Whether a router of the path checks the size of packets."""
+        steps = (step for attempt in self.attempts for leg in attempt.legs for step in leg.tables)
+        return any(action_uses(step.actions).calls("check_pkt_larger") for step in steps)
 
     @property
     def next_hop(self) -> PortAddress | None:

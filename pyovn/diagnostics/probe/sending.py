@@ -9,7 +9,6 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.guest_doubts import second_interfaces
-from pyovn.diagnostics.explain.notes import machine_mtu
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.verdict import NO, YES
 from pyovn.diagnostics.network.errors import CannotCheck
@@ -212,10 +211,10 @@ class Sender:
     # The size of packets
 
     def _full_size(self, reply: Reply) -> int:
-        """The size of the largest packets that the two ends would exchange."""
-        if isinstance(self._probe, Syn):
-            return min(self._vm.mtu, reply.mtu or machine_mtu(self._plan.question, self._vm.mtu))
-        return min(self._vm.mtu, machine_mtu(self._plan.question, self._vm.mtu))
+        """The size of the largest packets that the two guests would exchange. A narrower device on this host does not limit that."""
+        local = [vm.mtu for vm in self._path.receivers.values()]
+        of_receiver = reply.mtu or min(local, default=0) or self._plan.offered_mtu
+        return min(self._vm.mtu, of_receiver or self._vm.mtu)
 
     def _failure_at_full_size(self, reply: Reply) -> Outcome | None:
         size = self._size or self._full_size(reply)
@@ -225,17 +224,30 @@ class Sender:
         if fault := narrow_device(self._predicted.source, self._vm, size):
             self._session.steps.append(fault.evidence)
             return located(fault)
+        passing_size = size
         if not self._size:
             trial = self._largest_probe(size)
             if not trial.is_answered:
                 return self._loss_at_size(trial) if trial.reply is None else self._judged(trial, trial.reply)
-            size = trial.probe.size
+            passing_size = trial.probe.size
+        if self._plan.has_gateway_mtu:
+            # Such a router limits the packets of both ends.
+            size = passing_size
+        return self._failure_on_way_back(size, has_shrunk=passing_size < size)
+
+    def _failure_on_way_back(self, size: int, *, has_shrunk: bool) -> Outcome | None:
+        """Test the tunnel with large packets, unless a reply of that size has already passed it. The reply to a SYN is always small."""
         tunnel = self._path.next_tunnel()
-        # The reply to a large SYN is small, so it does not test the way back.
-        if isinstance(self._probe, Syn) and tunnel and (fault := self._locator.narrow_tunnel(tunnel, size)):
-            self._session.steps.append(fault.evidence)
+        if tunnel is None or (isinstance(self._probe, Ping) and not has_shrunk):
+            return None
+        fault = self._locator.narrow_tunnel(tunnel, size)
+        if fault is None:
+            return None
+        self._session.steps.append(fault.evidence)
+        if not has_shrunk:
             return located(fault)
-        return None
+        sentence = f"{fault.problem}; the sender is told to use smaller ones, but the target's large packets may be lost"
+        return Outcome(UNLOCATED, sentence, fault.fix, fault.advice)
 
     def _largest_probe(self, size: int) -> Trial:
         """Send a probe of this size, and smaller ones if ICMP errors ask for that, as the guest would."""

@@ -32,8 +32,6 @@ def cause(site):
     caused = []
 
     def run(name):
-        if FAULTS[name].needs == "kernel" and site.is_in_userspace:
-            pytest.skip("the userspace datapath bypasses the firewall")
         assert site.comes_to_work(OVERLAY)
         caused.append(FAULTS[name])
         site.run_all(FAULTS[name].steps)
@@ -54,17 +52,23 @@ def test_why_locates_a_fault(site, kind, result):
     assert run_fault(site, kind, Random(0), "")["result"] == result
 
 
+@pytest.mark.parametrize("kind", ["icmp", "tcp/80"])
+def test_narrow_end_of_a_veth_pair_does_not_shrink_the_probe_instead_of_being_found(site, cause, kind):
+    cause("narrow device of the sender")
+    answer = site.probe(OVERLAY._replace(kind=kind))
+    assert (answer["status"], answer["sentence"]) == (1, "packets of 1500 bytes do not fit through the device of vm1")
+
+
+@pytest.mark.parametrize("kind", ["icmp", "tcp/80"])
+def test_icmp_error_from_a_narrow_card_does_not_hide_that_large_replies_are_lost(site, cause, kind):
+    cause("narrow card of the sender's host")
+    answer = site.probe(OVERLAY._replace(kind=kind))
+    assert answer["status"] != 0 and "do not fit through the tunnels" in answer["sentence"]
+
+
 def test_doctor_finds_a_tunnel_that_is_dead_in_one_direction_while_the_peer_sends(site, cause):
     cause("tunnel blocked on the way there")
     assert [fault["peer"] for fault in site.doctor("n1")[1]] == ["192.168.0.2"]
-
-
-def test_doctors_fix_opens_the_firewall_table_that_blocks(site, cause):
-    cause("firewall of the other host")
-    (fault,) = site.doctor("n2")[1]
-    assert "the chain input of the nftables table inet guard" in fault["evidence"] and not site.works(OVERLAY)
-    site.run("n2", fault["fix"])
-    assert site.comes_to_work(OVERLAY)
 
 
 def test_doctor_blames_an_address_on_an_uplink_only_if_it_is_unreachable(site):
@@ -78,3 +82,17 @@ def test_doctor_blames_an_address_on_an_uplink_only_if_it_is_unreachable(site):
         site.run("outside", "ping -c 1 -w 60 172.16.0.5")
     finally:
         site.run("n2", "ip address flush dev eth1; ip address flush dev br-ex")
+
+
+def test_doctors_fix_opens_the_firewall_table_that_blocks():
+    """The firewall is there from the start, because eBPF's packets from a known peer bypass it if the kernel has no tunnel device."""
+    needs.need("unshare", "nsenter", "nft", "ping", "ethtool")
+    site = Site(uses_own=True, first_steps=FAULTS["firewall of the other host"].steps)
+    try:
+        assert not site.works(OVERLAY)
+        (fault,) = site.doctor("n2")[1]
+        assert "the chain input of the nftables table inet guard" in fault["evidence"]
+        site.run("n2", fault["fix"])
+        assert site.comes_to_work(OVERLAY)
+    finally:
+        site.net.close()

@@ -39,12 +39,6 @@ def firewall(hook, rules):
     return f"nft 'table inet guard {{ chain {hook} {{ type filter hook {hook} priority 0; {rules}; }}; }}'", "nft delete table inet guard"
 
 
-def host_firewall(hook, rules):
-    """The cached flows are removed too, because they bypass the firewall on eBPF if the kernel has no tunnel device."""
-    change, undo = firewall(hook, rules)
-    return f"{change}; ovs-appctl revalidator/purge", undo
-
-
 def mtu(device, small, usual):
     return f"ip link set {device} mtu {small}", f"ip link set {device} mtu {usual}"
 
@@ -150,13 +144,13 @@ FAULTS = {
         "n2",
         TUNNELS,
         "overlay",
-        host_firewall("input", "policy drop; ct state established accept; iif lo accept; meta l4proto icmp accept"),
+        firewall("input", "policy drop; ct state established accept; iif lo accept; meta l4proto icmp accept"),
         "firewall of n2 drops",
         hop=DEAD_TUNNEL,
         needs="kernel",
     ),
     "firewall of the sender's host": on(
-        "n1", TUNNELS, "overlay", host_firewall("output", "udp dport 6081 drop"), "firewall of n1 drops", hop=DEAD_TUNNEL, needs="kernel"
+        "n1", TUNNELS, "overlay", firewall("output", "udp dport 6081 drop"), "firewall of n1 drops", hop=DEAD_TUNNEL, needs="kernel"
     ),
     "other host without a cable": on(
         WIRES,

@@ -62,10 +62,13 @@ class Traffic(NamedTuple):
 
 
 class Site:
-    def __init__(self, *, uses_own):
+    def __init__(self, *, uses_own, first_steps=()):
+        """`first_steps` run before the hosts have exchanged any packet."""
         net = self.net = RealNetwork(uses_own=uses_own)
         for number in (1, 2):
             net.node(f"n{number}", f"192.168.0.{number}", central=number == 1)
+        for host, line in first_steps:
+            net.must(host, line)
         net.overlay()
         self.is_in_userspace = bool(net.bridge_settings)
         # A veth pair passes segments of any size, which no wire does. The userspace datapath also leaves checksums open.
