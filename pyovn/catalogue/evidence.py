@@ -49,6 +49,8 @@ class Evidence(Value, frozen=True):
     """The fact about the outside that would decide their fate."""
     kind: Kind | None = None
     """The entry of pyovn-checks(7), if a check of the catalogue has found it."""
+    is_fault: bool = False
+    """Whether the row is wrong whatever the packet. The end of a trace may instead be the consequence of another fault."""
     alternatives: tuple[Evidence, ...] = ()
     """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in this order."""
 
@@ -68,4 +70,4 @@ def doubt(sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, m
 
 def evidence_of(kind: Kind, sentence: str, row: Row, fix: Fix) -> Evidence:
     """The result of a check of the catalogue."""
-    return Evidence(sentence, row, (fix,), kind=kind)
+    return Evidence(sentence, row, (fix,), kind=kind, is_fault=True)

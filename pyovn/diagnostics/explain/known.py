@@ -52,4 +52,4 @@ def _engine(question: Question) -> OnDemand:
 
 def _evidence(problem: Problem) -> Evidence:
     row = problem.blamed or Row(problem.table, problem.row, problem.column, problem.uuid)
-    return Evidence(problem.text, row, (problem.remedy,) if problem.remedy else ())
+    return Evidence(problem.text, row, (problem.remedy,) if problem.remedy else (), is_fault=True)

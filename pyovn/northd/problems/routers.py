@@ -223,7 +223,19 @@ def _without_peer(db: Engine, row: LogicalRouterPort, peer: str) -> Problem:
         if topology.PORTS_TOWARDS(db, row.name):
             return Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"), column="peer")
         naming = [other.name for each in db.find(LogicalRouterPort, "peer", row.name) if (other := db.get(LogicalRouterPort, each))]
-        meant = naming[0] if len(naming) == 1 else Blank("PORT")
+        if not naming:
+            fix = nbctl(
+                "lrp-add",
+                Blank("ROUTER"),
+                peer,
+                Blank("MAC"),
+                Blank("IP/LENGTH"),
+                f"peer={row.name}",
+                joins=True,
+                advice="if it has been deleted",
+            )
+            return Problem(PORT, row.name, fact, fix, blamed=Row(PORT, peer, "name"))
+        meant = naming[0] if len(naming) == 1 else Blank("PORT", naming)
         return Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + atom(meant), joins=True), column="peer")
     fact = f'peer "{peer}" is not a router port that names this port as its peer; they are not connected'
     other = db.get(LogicalRouterPort, ref)

@@ -65,7 +65,7 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | No
     if row.peer:
         other = question.northbound.named(nb.LogicalRouterPort, row.peer)
         disabled = disabled_router(question, other) if other else None
-        return disabled or known_fault(question, row, "peer")
+        return disabled or known_fault(question, row, "peer", "name")
     return cut_off(question, leg) or unlinked(question, row)
 
 

@@ -65,12 +65,12 @@ def is_of_host(cause: Evidence) -> bool:
 
 def _blaming(cause: Evidence, fault: Evidence) -> Evidence:
     """A loss with the row and the fix of the fault behind it."""
-    return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy)
+    return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy, is_fault=fault.is_fault)
 
 
 def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
-    """`cause` with a fault beside the path, if it has no fix itself, or only one with blanks."""
-    if is_testable(cause.remedy) or is_of_host(cause):
+    """`cause` with a fault beside the path, if it is no fault itself, and has no fix or only one with blanks."""
+    if cause.is_fault or is_testable(cause.remedy) or is_of_host(cause):
         return cause
     for fault in chain.from_iterable(search(question) for search in BESIDE_PATH):
         if fault.row != cause.row and (is_testable(fault.remedy) or not cause.remedy):
@@ -83,7 +83,6 @@ def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
     its fix, unless `cause` has a better fix itself. A test may still prefer another one.
     """
     faults = known_faults(question, chain(key_of(question, cause.row), rows_near(question)))
-    is_known = any(_is_same_fault(cause, fault) for fault in faults)
     faults = [fault for fault in faults if not _is_same_fault(cause, fault)]
     if is_of_host(cause):
         # A port that no host has bound may be of the wrong type. No other fault of a row explains the state of a host.
@@ -94,7 +93,7 @@ def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
     blamed = [_blaming(cause, fault) for fault in faults]
     alternatives = tuple(each for each in (*blamed, cause) if is_testable(each.remedy))
     is_better = is_testable(cause.remedy) and not is_testable(faults[0].remedy)
-    if is_known or is_better or is_certain(cause.remedy):
+    if (cause.is_fault and not is_of_host(cause)) or is_better or is_certain(cause.remedy):
         return [replace(cause, alternatives=alternatives), *(_as_note(cause, fault) for fault in faults)]
     return [replace(blamed[0], alternatives=alternatives), *(_as_note(cause, fault) for fault in faults[1:])]
 

@@ -72,14 +72,16 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
     link = unused_name(question, nb.LogicalSwitchPort, f"to-{port.name}")
     if switch is None:
         remedy = nbctl("lsp-add-router-port", Blank("SWITCH"), link, port.name, joins=True)
-        return Evidence(f"no switch has a port for the router port {port.name}", Row(PORT, port.name, "name", port.uuid), (remedy,))
+        return Evidence(
+            f"no switch has a port for the router port {port.name}", Row(PORT, port.name, "name", port.uuid), (remedy,), is_fault=True
+        )
     for side in sides_of(question, switch.uuid):
         if peer_of(question, side) is None:
             return dangling(question, side)
     record = Guess(question.record(switch), "SWITCH", f"it has the subnet of {port.name}, but so may another tenant's switch")
     remedy = nbctl("lsp-add-router-port", record, link, port.name, joins=True)
     decided = Row("Logical_Switch", called(switch), "ports", switch.northbound)
-    return Evidence(f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,))
+    return Evidence(f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,), is_fault=True)
 
 
 def dangling(question: Question, side: nb.LogicalSwitchPort) -> Evidence:
@@ -98,4 +100,4 @@ def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datap
     length = Guess(str(subnet.prefixlen), "LENGTH", "the router port no longer shows its prefix length")
     remedy = nbctl(*words, "add", PORT, port.name, "networks", atom(own + "/" + length))
     fact = f"the router port {port.name} has {', '.join(port.networks) or 'no address'}, and not the subnet {subnet}"
-    return Evidence(fact, Row(PORT, port.name, "networks", port.uuid), (remedy,))
+    return Evidence(fact, Row(PORT, port.name, "networks", port.uuid), (remedy,), is_fault=True)
