@@ -120,14 +120,24 @@ class Vm:
         why = "" if int(counted[2]) else self._why(to, "icmp", f"{error[1]} says: {error[2]}" if error else "")
         return Pinged(int(counted[1]), int(counted[2]), why, outcome.out)
 
-    def serve(self, port: int, reply: bytes | None = None, *, udp: bool = False) -> None:
-        """Answer every request on a TCP port, or with `udp` on a UDP port. The answer is `reply`, by default the VM's name."""
+    def serve(self, port: int, reply: bytes | None = None, *, udp: bool = False, http: bool = False) -> None:
+        """Answer every request on a TCP port, or with `udp` on a UDP port. The answer is `reply`, by default the VM's name. With
+        `http`, an HTTP request gets it as a page.
+        """
         data = self.name.encode() if reply is None else reply
+
+        def answer(request: bytes) -> bytes | None:
+            if not request:
+                return None
+            if http and request.startswith(b"GET "):
+                return b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s\n" % (len(data) + 1, data)
+            return data
+
         with self._acting() as guest:
             if udp:
                 guest.serve_udp(port, lambda datagram: data)
             else:
-                guest.serve_tcp(port, lambda request: data if request else None)
+                guest.serve_tcp(port, answer)
 
     def request(self, to: Vm | str, port: int, data: bytes = b"\n", *, udp: bool = False, wait_s: float = 2.0) -> Exchanged:
         """Send data over TCP or UDP, and wait for the reply."""

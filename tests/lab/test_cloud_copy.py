@@ -8,10 +8,12 @@ import pytest
 
 from pyovn.lab import load, save
 from pyovn.lab.prompt import Prompt
+from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.subcommands.lab import main
 from tests.clouds.answers import probes_in
 from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.lab.copies import copy_of, passes, sampled_comparisons
+from tests.lab.test_health import states, two_hosts
 
 OPENSTACK = RECORDINGS / "openstack/databases/24"
 
@@ -71,6 +73,26 @@ def test_standby_gateway_takes_over_whichever_hosts_have_started(sender):
     copy.stop(gateway)
     copy.wait(10)
     assert vm.ping("1.1.1.1", 2)
+
+
+@pytest.mark.long
+def test_backends_of_a_load_balancer_serve_although_their_health_checks_begin_before_them(tmp_path):
+    cloud = two_hosts()
+    check = "create Load_Balancer_Health_Check vip='\"10.9.9.9:80\"' options:interval=1 options:timeout=1 options:failure_count=1"
+    cloud.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 10.0.0.2:80 -- ls-lb-add net0 lb0")
+    cloud.must("node1", "ovn-nbctl set load_balancer lb0 ip_port_mappings:10.0.0.2=p2:10.0.0.100")
+    cloud.must("node2", "ip netns exec vm2 python3 -m http.server 80 &")
+    cloud.must("node1", f"ovn-nbctl --id=@check {check} -- add Load_Balancer lb0 health_check @check")
+    cloud.wait(6)
+    assert states(cloud) == {"10.0.0.2": "online"}
+    for name, database in (("nb.db", cloud.northbound()), ("sb.db", cloud.southbound())):
+        (tmp_path / name).write_bytes(snapshot(database, 0, "a copy"))
+
+    copy = copy_of(tmp_path)
+    client = copy.find("p1")
+    copy.find("node2")
+    copy.wait(6)
+    assert client.sh("curl -m 5 http://10.9.9.9/").out == "p2\n"
 
 
 @pytest.mark.long

@@ -24,6 +24,12 @@ def endpoint_of(text: str) -> tuple[Address, int] | None:
     return None
 
 
+def offline_backends(southbound: Database) -> set[tuple[str, str, int]]:
+    """The port, the protocol and the port number of each backend that a health check takes for dead."""
+    monitors = rows_of(southbound, sb.ServiceMonitor).values()
+    return {(each.logical_port, each.protocol or "tcp", each.port) for each in monitors if each.status == "offline"}
+
+
 class Layout:
     """The links and addresses of a cloud at one moment. A *tenant* is a set of datapaths that are linked to each other, up to and
     including the switches that lead to physical networks.
@@ -32,11 +38,6 @@ class Layout:
     def __init__(self, northbound: Database, southbound: Database) -> None:
         self._northbound = northbound
         self._southbound = southbound
-        self._dead_backends = {
-            (monitor.logical_port, monitor.protocol or "tcp", monitor.port)
-            for monitor in rows_of(southbound, sb.ServiceMonitor).values()
-            if monitor.status == "offline"
-        }
         self.ports = {row.logical_port: row for row in rows_of(southbound, sb.PortBinding).values()}
         self._ports_on: dict[str, list[sb.PortBinding]] = defaultdict(list)
         self._holders: dict[Address, list[sb.PortBinding]] = defaultdict(list)
@@ -166,15 +167,15 @@ class Layout:
         bindings = (self.ports.get(ports[uuid].name) for uuid in router.ports)
         return next((binding.datapath for binding in bindings if binding is not None), "")
 
-    def served_ports(self, port: str, addresses: Iterable[Address]) -> set[tuple[str, int]]:
-        """The protocols and port numbers on which load balancers expect a VM to listen, unless a health check has found it dead."""
+    def served_ports(self, addresses: Iterable[Address]) -> set[tuple[str, int]]:
+        """The protocols and port numbers on which load balancers expect a VM to listen."""
         own = set(addresses)
         served = set()
         for balancer in rows_of(self._northbound, nb.LoadBalancer).values():
             for member in ",".join(balancer.vips.values()).split(","):
                 if (endpoint := endpoint_of(member)) and endpoint[0] in own and endpoint[1]:
                     served.add((balancer.protocol or "tcp", endpoint[1]))
-        return {service for service in served if (port, *service) not in self._dead_backends}
+        return served
 
     def monitored_ports(self) -> set[str]:
         return {monitor.logical_port for monitor in rows_of(self._southbound, sb.ServiceMonitor).values()}

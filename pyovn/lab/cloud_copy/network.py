@@ -19,7 +19,7 @@ from pyovn.diagnostics.network.view import ReadNetwork, bridge_mappings, segment
 from pyovn.lab.addressing import Subnet
 from pyovn.lab.cloud import binding, listed
 from pyovn.lab.cloud_copy.hiding import HidingReplica
-from pyovn.lab.cloud_copy.layout import MACHINE_TYPES, Layout
+from pyovn.lab.cloud_copy.layout import MACHINE_TYPES, Layout, offline_backends
 from pyovn.lab.cloud_copy.physical import INTERNET_NAME, PhysicalNetworks
 from pyovn.lab.guest.packets import Address
 from pyovn.lab.mistake import Failed, Mistake
@@ -44,6 +44,9 @@ ECHOED_SETTINGS = (ChassisConfig.ovn_bridge_mappings, ChassisConfig.ovn_chassis_
 
 _MAYBE_ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F]*")
 
+HEALTH_CHECK_S = 60
+"""The longest wait for the health checks of a backend that has just started, in simulated time."""
+
 
 class CloudCopy(Network):
     """A `Network` whose southbound database has more hosts and bound ports than have started. Call `begin` once the central node runs."""
@@ -62,6 +65,8 @@ class CloudCopy(Network):
         self._port_names: dict[str, str] = {}
         """The name of the VM of each of the cloud's ports."""
         self._ports_by_name: dict[str, str] = {}
+        self._dead_backends: set[tuple[str, str, int]] = set()
+        """The backends that were offline when the copy was made or saved. Their VMs start without these servers."""
         self._read: ReadNetwork | None = None
         self._is_starting = False
 
@@ -90,6 +95,7 @@ class CloudCopy(Network):
         """Learn the cloud's hosts and names from the databases, and build its physical networks unless they were saved."""
         self._find_dormant_hosts()
         self._read = self.read_databases()
+        self._dead_backends = offline_backends(self.southbound())
         ports = [port.logical_port for port in self._layout().ports.values() if port.type in MACHINE_TYPES]
         directory = directory_of(self._read)
         taken = {*self.nodes, *self.dormant_hosts}
@@ -102,7 +108,7 @@ class CloudCopy(Network):
             self._physical_networks.build()
         layout = self._layout()
         for vm in self.vms.values():
-            _serve_as_backend(layout, vm)
+            self._serve_as_backend(layout, vm)
 
     def read_databases(self) -> ReadNetwork:
         """The diagnostics' view of the copy's databases."""
@@ -347,9 +353,23 @@ class CloudCopy(Network):
             if vm.name not in self.vms or vm.port not in self._port_names:
                 raise
             self._use_static_addresses(vm, interfaces)
-        _serve_as_backend(layout, vm)
+        self._serve_as_backend(layout, vm)
+        self._await_health_checks(vm)
         self.progress("")
         return vm
+
+    def _serve_as_backend(self, layout: Layout, vm: Vm) -> None:
+        for protocol, number in sorted(layout.served_ports(vm.addresses)):
+            if (vm.port, protocol, number) not in self._dead_backends:
+                vm.serve(number, udp=protocol == "udp", http=True)
+
+    def _await_health_checks(self, vm: Vm) -> None:
+        """Let the health checks find a backend again, which they may have missed while its host was starting."""
+        for _ in range(HEALTH_CHECK_S):
+            missed = offline_backends(self.southbound()) - self._dead_backends
+            if all(port != vm.port for port, _, _ in missed):
+                return
+            self.wait(1)
 
     def _use_static_addresses(self, vm: Vm, interfaces: Sequence[str]) -> None:
         """Configure a VM whose DHCP gets no answer. In the cloud, it may still have an earlier lease."""
@@ -450,11 +470,6 @@ class CloudCopy(Network):
                 if str(IPv4Address(encap.ip)) not in self.addresses.values():
                     return encap.ip
         return str(CENTRAL_ADDRESS + len(self.nodes))
-
-
-def _serve_as_backend(layout: Layout, vm: Vm) -> None:
-    for protocol, number in sorted(layout.served_ports(vm.port, vm.addresses)):
-        vm.serve(number, udp=protocol == "udp")
 
 
 def _placeholder(port: str) -> str:
