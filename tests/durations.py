@@ -8,6 +8,8 @@ the same from one run to the next.
 import json
 import sys
 from collections import Counter, defaultdict
+from contextlib import redirect_stdout
+from io import StringIO
 from math import ceil
 from pathlib import Path
 
@@ -88,7 +90,8 @@ def main(arguments):
     if arguments:
         keep_measured()
     long_tests = _LongTests()
-    pytest.main(["--collect-only", "-qqq", "--no-summary", "-m", "long"], plugins=[long_tests])
+    with redirect_stdout(StringIO()):
+        pytest.main(["--collect-only", "-qqq", "--no-summary", "-m", "long"], plugins=[long_tests])
     case_seconds = _read(KEPT)
     parts = divide(long_tests.ids, case_seconds)
     for number, part in enumerate(parts, 1):
