@@ -23,6 +23,7 @@ HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
 TESTING = "testing the fix"
 COPYING = f"{TESTING}: compiling a copy of the network"
+_INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind")
 _VERDICTS = {
     Verdict.YES: "yes",
     Verdict.UNCONFIRMED: "unknown, but according to the databases",
@@ -42,8 +43,8 @@ def as_json(answer: object, indent: int | None = 2) -> str:
 
 
 def is_in_json(field: str) -> bool:
-    """False for the abbreviated `*_briefly` fields, and for an internal one."""
-    return not field.endswith("_briefly") and field not in ("awaits_twin", "leads", "is_for_one_family", "leaves_zone")
+    """False for the abbreviated `*_briefly` fields, and for the internal ones."""
+    return not field.endswith("_briefly") and field not in _INTERNAL_FIELDS
 
 
 def fields_of(value: Any) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import ClassVar, TypeAlias
 
-from pyovn.catalogue.fix import Fix, joined, notes_of
+from pyovn.catalogue.fix import Fix, joined, notes_of, with_blanks
 from pyovn.core.value import Value
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.changes import TERMS, in_terms
@@ -178,7 +178,8 @@ def port_groups(network: ReadNetwork, port: LogicalPort | None) -> list[nb.PortG
 def causing(rows: Iterable[object] | None, *words: object, notes: Iterable[str] = (), shell: str = "") -> Fix:
     """A cloud's command. `rows` are the arguments of `ovn-nbctl` that have the same effect; None if that is unknown."""
     change = None if rows is None else tuple(word if isinstance(word, str) else str(word) for word in rows)
-    return command(*words, is_northbound=True, change=change, notes=tuple(notes), shell=shell)
+    marked = (with_blanks(word, CIDR) if type(word) is str else word for word in words)
+    return command(*marked, is_northbound=True, change=change, notes=tuple(notes), shell=shell)
 
 
 def prefix(address: str) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import ClassVar
 from zlib import crc32
 
-from pyovn.catalogue.fix import Fix, with_blanks
+from pyovn.catalogue.fix import Fix
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import (
@@ -207,7 +207,7 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Proposal:
     manifest = _compact({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec})
     match = f"{'outport' if is_ingress else 'inport'} == {quote(port.name)} && ({addresses}) && {need.traffic}"
     rows = _acl_beside(network, acl, acl.priority + 1, match, "allow-related")
-    return Proposal(fact, (*commands, causing(rows, "echo", with_blanks(manifest, CIDR), notes=notes, shell=" | kubectl apply -f -")))
+    return Proposal(fact, (*commands, causing(rows, "echo", manifest, notes=notes, shell=" | kubectl apply -f -")))
 
 
 def _known_pods(network: ReadNetwork, port: LogicalPort) -> Iterator[LogicalPort]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.clouds.known import is_never_bound
 from pyovn.diagnostics.database.fetch import elements, present
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import Datapath
@@ -41,6 +42,8 @@ def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
     example in another tenant's network.
     """
     address = plain_address(text)
+    if not address and (vip := _reserved_vip(network, end)):
+        return [End(vip, vip, None, (vip,))]
     if not address or not end.port or not translating(network, address):
         return [end]
     # Incus has NAT rules that translate an address to itself, so that the router answers ARP and ND for it.
@@ -48,9 +51,19 @@ def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
     return [end] if is_unchanged else [end, End(address, address, None, (address,))]
 
 
+def _reserved_vip(network: ReadNetwork, end: End) -> str:
+    """The VIP that a cloud has reserved by a port without a VM; empty for any other endpoint."""
+    if end.port is None or end.port.chassis or not end.addresses:
+        return ""
+    binding = network.southbound.one(sb.PortBinding, "logical_port", end.port.name)
+    if binding is None or not is_never_bound(binding.external_ids):
+        return ""
+    return next((address for address in end.addresses if address in balanced(network)), "")
+
+
 def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End]) -> End:
     """The one of the `meanings` that is nearer to the senders. Raises `Ambiguous` if they disagree, or if none of them is a VM."""
-    _, *others = meanings(network, text, end)
+    end, *others = meanings(network, text, end)
     if end.port is None or not others:
         return end
     translated, chosen = others[0], set[End]()

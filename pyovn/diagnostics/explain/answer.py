@@ -307,6 +307,7 @@ def _passing(paths: list[Path]) -> Answer:
     answer = Answer(
         question.start.name, question.goal.name, str(question.traffic), sentence, hops(question, question.there),
         hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always, leaves_zone=leaves_zone,
+        target_kind=question.target,
         depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
         tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
         uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import is_certain, is_testable
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.ordered import is_forbidden, is_of_host
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.explain.question import Question
@@ -31,7 +30,7 @@ def with_leads(question: Question, answer: Answer, cause: Evidence) -> Answer:
         has_certain_fix=has_certain_fix,
         is_forbidden=is_forbidden(question, cause),
         is_of_cloud=bool(safe.owner or cloud_on_path(question)),
-        is_for_inside=bool(question.goal.port or is_inside_address(question.network, question.goal)),
+        target=question.target,
     )
     return replace(safe, leads=leads)
 

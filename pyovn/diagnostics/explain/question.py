@@ -11,8 +11,9 @@ from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End, guest_addresses, owners
-from pyovn.diagnostics.endpoints.translations import translating
+from pyovn.diagnostics.endpoints.translations import is_inside_address, translating
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.result import Target
 from pyovn.diagnostics.network.addresses import is_private, parse_address
 from pyovn.diagnostics.network.stages import is_refusal
 from pyovn.diagnostics.network.view import NORTHBOUND, ReadNetwork
@@ -126,6 +127,12 @@ class Question(Value, frozen=True):
         """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not count."""
         name = self.goal.name
         return name in self.goal.addresses and not (is_private(name) and self.is_from_internet)
+
+    @property
+    def target(self) -> Target:
+        if self.goal.port is not None:
+            return Target.PORT
+        return Target.ADDRESS if is_inside_address(self.network, self.goal) else Target.OUTSIDE
 
     @property
     def is_for_bare_address(self) -> bool:

@@ -48,6 +48,14 @@ class Verdict(Enum):
         self.reached, self.certain = reached, certain
 
 
+class Target(Enum):
+    """The kind of thing that has the address which was asked about."""
+
+    PORT = "a logical port"
+    ADDRESS = "a router, a VIP or a NAT rule"
+    OUTSIDE = "no row"
+
+
 class Suggestion(Value, frozen=True):
     """The removal of one row, key or member that lets the traffic pass in a copy. It is always a guess, so scripts should not run it."""
 
@@ -77,12 +85,11 @@ class Leads(Value, frozen=True):
     is_forbidden: bool = False
     """Whether an ACL or port security drops the packet. To undo the change that has added one would take a protection away."""
     is_of_cloud: bool = False
-    is_for_inside: bool = False
-    """Whether the target is a port, a VIP or a NAT address."""
+    target: Target = Target.OUTSIDE
 
     def misses_target(self, other: Answer) -> bool:
-        """Whether the *yes* for another state of the network is about a machine outside, because that state lacks the target."""
-        return self.is_for_inside and bool(other.way) and other.way[-1].kind == "outside"
+        """Whether the *yes* for another state of the network is about something else, because that state lacks the target."""
+        return other.reached and self.target is not Target.OUTSIDE and other.target_kind is not self.target
 
 
 class Answer(Value, frozen=True):
@@ -153,6 +160,8 @@ class Answer(Value, frozen=True):
     """Whether a *yes* holds for only one of IPv4 and IPv6, although both ends have both."""
     leaves_zone: bool = False
     """Whether a *yes* holds only as far as this availability zone shows, because a packet leaves for another."""
+    target_kind: Target = Target.OUTSIDE
+    """Set only for a *yes*. Not in the JSON output."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
     probe: ProbeResult | None = None

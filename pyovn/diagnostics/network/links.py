@@ -38,6 +38,19 @@ def distances(network: ReadNetwork, datapath: str, avoiding: Collection[str] = (
     return distance
 
 
+def tenant_of(network: ReadNetwork, datapath: str) -> set[str]:
+    """The datapaths that are linked to one, up to and including the switches that lead to a physical network. Tenants share those."""
+    found = {datapath}
+    queue = [datapath]
+    linked = links(network)
+    for current in queue:
+        if current == datapath or not network.localnets(current):
+            new = [other for other in linked.get(current, ()) if other not in found]
+            found.update(new)
+            queue += new
+    return found
+
+
 def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
     """The IP addresses of a switch's ports and routers, also of disabled ones."""
     routers = {own.ip for _, own in network.routers(switch)} | disabled_addresses(network, switch)

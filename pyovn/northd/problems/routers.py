@@ -95,12 +95,12 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
     elif found is None and not _is_disabled(db, holders[0]):
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
-        yield Problem(
-            ROUTE,
-            row.ip_prefix,
-            f"{where} is not on the network of any router port",
-            nbctl("set", ROUTE, ref, "output_port=" + Blank("PORT")),
-        )
+        if row.output_port or not row.nexthop:
+            remedy = nbctl("set", ROUTE, ref, "output_port=" + Blank("PORT"))
+        else:
+            advice = "or give the router a port on the network of this next hop, or name one in output_port"
+            remedy = nbctl("set", ROUTE, ref, "nexthop=" + Blank("NEXTHOP"), advice=advice)
+        yield Problem(ROUTE, row.ip_prefix, f"{where} is not on the network of any router port", remedy)
     elif found and found.port and found.next_hop and not row.output_port:
         if fact := _ambiguity(db, holders[0], found.next_hop, found.port):
             is_evident = uplinks(db, ports_towards(db, holders[0], found.next_hop)) == [found.port]

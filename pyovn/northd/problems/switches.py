@@ -62,10 +62,11 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
     if not _is_bypassed(db, port) or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
         return
     fact = (
-        f"switch {facts.name} drops routed TCP replies from other hosts as invalid, because it has a localnet port, a load balancer "
+        "drops routed TCP replies from other hosts as invalid, because it has a localnet port, a load balancer "
         "and ACLs; attach the load balancer only to the router"
     )
-    yield Problem("Logical_Switch_Port", side.name, fact, nbctl("ls-lb-del", side.switch, Blank("LOAD_BALANCER")))
+    remedy = nbctl("ls-lb-del", side.switch, Blank("LOAD_BALANCER"))
+    yield Problem(SWITCH, facts.name, fact, remedy, side.switch, column="load_balancer")
 
 
 def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:

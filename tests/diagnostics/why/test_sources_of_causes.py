@@ -138,3 +138,23 @@ def test_checks_find_the_same_on_demand_as_in_the_whole_database(seed):
         assert on_demand.run(problems_at, [row]) == expected, row
         found += len(expected)
     assert found
+
+
+TENANT = (
+    "lr-add r2 -- lrp-add r2 r2-outside 02:00:00:00:09:02 172.16.0.9/24 -- lsp-add-router-port outside outside-r2 r2-outside -- "
+    "lrp-set-gateway-chassis r2-outside node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254 -- lr-nat-add r2 snat 172.16.0.9 10.9.0.0/24 -- "
+    "ls-add shop -- lrp-add r2 r2-shop 02:00:00:00:09:01 10.9.0.1/24 -- lsp-add-router-port shop shop-r2 r2-shop -- "
+    "lsp-add shop other -- lsp-set-addresses other '02:00:00:00:09:05 10.9.0.5'"
+)
+
+
+def test_route_to_another_tenant_has_a_blank(net):
+    type_in(net, TENANT)
+    answer = why(net, "--no-hosts --no-preview other vm2")
+    assert answer["blanks"] == ["NEXTHOP"] and not answer["guesses"], answer
+
+
+def test_load_balancer_of_another_tenant_gets_no_fix(net):
+    type_in(net, f"{TENANT} -- lb-add lb 10.96.0.5:80 10.0.2.2:80 -- ls-lb-add web lb")
+    answer = why(net, "--no-hosts --no-history other 10.96.0.5 tcp/80")
+    assert not answer["remedy"] and "not linked to this one" in answer["sentence"], answer

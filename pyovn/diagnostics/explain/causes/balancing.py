@@ -23,7 +23,7 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import address_of, is_private
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
-from pyovn.diagnostics.network.links import distances
+from pyovn.diagnostics.network.links import distances, tenant_of
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
@@ -276,8 +276,18 @@ def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: st
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
     if row.uuid in balancers_of(question.network, home.uuid):
         return None
-    remedy = nbctl(command, question.record(home), question.balancer_name(row))
-    return Evidence(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
+    decided = Row(table, called(home), "load_balancer", home.northbound)
+    if _is_foreign(question, home, row):
+        return Evidence(f"{fact}; it serves only networks that are not linked to this one", decided)
+    return Evidence(fact, decided, (nbctl(command, question.record(home), question.balancer_name(row)),))
+
+
+def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> bool:
+    """Whether only the switches and routers of other tenants have a load balancer. Its backends' addresses may exist here too."""
+    network = question.network
+    addresses = set(map(without_port, _vips(question, row)))
+    holders = {each for address in addresses for each in translating(network, address) if row.uuid in balancers_of(network, each)}
+    return bool(holders) and holders.isdisjoint(tenant_of(network, home.uuid))
 
 
 def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:

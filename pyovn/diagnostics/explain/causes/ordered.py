@@ -113,8 +113,10 @@ def _is_same_row(one: Evidence, other: Evidence) -> bool:
 
 
 def _is_same_fault(cause: Evidence, fault: Evidence) -> bool:
-    """Whether the trace has already named the row of a fault, and has a fix for it."""
-    return _is_same_row(cause, fault) and bool(northbound_changes(cause.remedy))
+    """Whether the trace has already named the column of a fault, or its row with a fix."""
+    if cause.row is None or fault.row is None or not _is_same_row(cause, fault):
+        return False
+    return cause.row.column == fault.row.column or bool(northbound_changes(cause.remedy))
 
 
 def _after_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:

@@ -16,7 +16,7 @@ from pyovn.diagnostics.explain.causes.router_rows import covers
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
-from pyovn.diagnostics.network.links import distances
+from pyovn.diagnostics.network.links import distances, tenant_of
 from pyovn.diagnostics.network.view import OUTWARD, PAIRED
 from pyovn.diagnostics.network.words import called, nbctl, nbctl_rule
 from pyovn.diagnostics.outside.routers import physical_routers, stated_gateways
@@ -57,7 +57,7 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
     is_hop_wrong = hop == route.nexthop and (named is None or covers(named, hop))
     words = "lr-route-add", question.record(router), route.ip_prefix, Blank("NEXTHOP") if is_hop_wrong else hop
     port = ("--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port") if route.output_port else ()
-    return nbctl("--may-exist", *options, *words, *port)
+    return nbctl("--may-exist", *options, *words, *port, joins=is_other_tenant(question, router, hop))
 
 
 def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> str:
@@ -140,6 +140,12 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     if len(known) != 1:
         return _any_hop(question, leg, router)
     return Guess(known.pop(), "NEXTHOP", "the router has no other likely neighbor")
+
+
+def is_other_tenant(question: Question, router: Datapath, hop: str) -> bool:
+    """Whether a next hop is a logical router that only a physical network links to this one."""
+    own = tenant_of(question.network, router.uuid)
+    return any(address == hop and other not in own for other, address in _neighbors(question, router))
 
 
 def _any_hop(question: Question, leg: Leg, router: Datapath) -> Blank:

@@ -90,9 +90,10 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
         return cause
     is_inside = question.receiver(leg) is not None or is_private(destination)
     prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
-    words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
+    hop = commands.next_hop(question, leg, router)
+    words = "lr-route-add", question.record(router), prefix, hop
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
-    remedy = nbctl(*route_options(table), *words)
+    remedy = nbctl(*route_options(table), *words, joins=commands.is_other_tenant(question, router, hop))
     fact += (f" in the route table {table}" if table else "") + _denied(question, router, destination)
     cause = cut_off(question, leg) or _in_other_table(question, last, fact)
     if cause is None and not commands.has_way_out(question, leg, router):
