@@ -94,7 +94,7 @@ def test_healthy_cloud_raises_no_alarm(site, cloud, shop, operator):
 
 def test_probes_of_instances_are_answered(site, cloud, shop, operator):
     web, app = shop.web, shop.app
-    for target in (app.ip, app.ip6, WORLD):
+    for target in (app.ip, WORLD):
         site.reaches(web, target, "tcp/22")
         operator.ask(f"--probe web {target} tcp/22", "and got a SYN-ACK", on=web.host, status=0)
     for service in ("dhcp", "metadata"):

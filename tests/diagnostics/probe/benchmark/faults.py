@@ -86,10 +86,13 @@ FAULTS = {
         PROVIDER,
         "gateway",
         [
-            ("outside", "ip address del 172.16.0.1/24 dev eth0; ip link add v7 up link eth0 type vlan id 7"),
+            ("outside", "sysctl -w net.ipv4.conf.eth0.arp_ignore=1; ip link add v7 up link eth0 type vlan id 7"),
             ("outside", "ip address flush dev eth0; ip address add 172.16.0.1/24 dev v7"),
         ],
-        [("outside", f"ip link del v7; ip address add 172.16.0.1/24 dev eth0; ip address add {DNS_SERVER}/24 dev eth0")],
+        [
+            ("outside", "sysctl -w net.ipv4.conf.eth0.arp_ignore=0; ip link del v7"),
+            ("outside", f"ip address add 172.16.0.1/24 dev eth0; ip address add {DNS_SERVER}/24 dev eth0"),
+        ],
         hop=SILENT_GATEWAY,
         needs="vlan",
     ),
