@@ -26,7 +26,7 @@ REFUSED = [
     b'{"id":1,"method":"transact","params":["db",{"a":tru}]}',
     b'{"id":1,"method":"transact","params":["db","\xff"]}',
     b'{"id":1,"method":"transact","params":{}}',
-    b'{"id":1,"method":"transact","params":[' + b"[" * 200_000 + b"]" * 200_000 + b"]}",
+    b'{"id":1,"method":"transact","params":[' + b"[" * 1_000_000 + b"]" * 1_000_000 + b"]}",
 ]
 
 

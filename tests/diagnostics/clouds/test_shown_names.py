@@ -205,7 +205,9 @@ def test_answer_tells_two_ports_with_one_name_apart(monkeypatch):
     edit_northbound(monkeypatch, nb.DNS, lambda row: replace(row, records={f"vm.{key}": value for key, value in row.records.items()}))
     first = NEUTRON.why("10.0.2.77 10.0.2.220 tcp/22").text
     names = re.findall(r"vm~[0-9a-f]{8}", first.partition("path:")[2])
-    assert len(set(names)) == 2 and NEUTRON.why(f"{names[0]} {names[1]} tcp/22").text.partition("path:")[2] == first.partition("path:")[2]
+    assert len(set(names)) == 2
+    second = NEUTRON.why(f"{names[0]} {names[1]} tcp/22").text
+    assert re.findall("path:.*", second) == re.findall("path:.*", first)
 
 
 def test_answer_in_a_large_network_reads_only_its_own_ports(monkeypatch):
