@@ -118,7 +118,7 @@ MISTAKES = (
         "port of a machine that does not run",
         "lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'",
         "vm4 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm4",
-        "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host",
+        "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; if that is already set, run pyovn doctor there",
         question="vm1 vm4",
         works="",
     ),

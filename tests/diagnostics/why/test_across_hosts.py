@@ -175,9 +175,9 @@ def test_node_port_with_a_template_address_is_found_reachable(lab):
 
 def test_fix_for_a_missing_route_to_a_private_address_is_no_default_route(lab):
     change(lab, "lr-route-del r1")
-    assert "lr-route-add r1 10.7.0.7/32 " in lab.sh("node1", "pyovn why a 10.7.0.7").out
+    assert "lr-route-add r1 10.7.0.7/32 " in lab.sh("node1", "pyovn why --no-history a 10.7.0.7").out
     change(lab, "static-mac-binding-add r1-outside 169.254.0.4 02:00:00:00:00:04")
-    answer = lab.sh("node1", "pyovn why a 8.8.8.8").out
+    answer = lab.sh("node1", "pyovn why --no-history a 8.8.8.8").out
     assert "lr-route-add r1 0.0.0.0/0 " in answer and "169.254.0.4" not in answer, answer
 
 
@@ -226,7 +226,7 @@ def test_missing_uplink_makes_the_verdict_unknown_only_for_external_paths(lab):
     lab.must("node1", "ovs-vsctl del-port br-ex eth1")
     done = lab.sh("node1", "pyovn why a internet")
     assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
-    assert "pyovn doctor" in lab.must("node1", "pyovn why a c")
+    assert lab.must("node1", "pyovn why a c").startswith("yes: a reaches c")
 
 
 def test_missing_uplink_makes_the_verdict_unknown_between_two_hosts_of_a_vlan(lab):
