@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from pyovn.lab import topology_file
 from pyovn.lab.real.real_network import RealNetwork
+from tests.diagnostics.fixes import filled
 from tests.diagnostics.why.small_network import build
 
 DOCTOR = f"{Path(sys.executable).parent}/pyovn doctor --json --timeout=20"
@@ -138,7 +139,7 @@ def cause(net, outage):
     found = faults(net, host, outage.option, lambda found, status: status == 1 and any(outage.fault in each["problem"] for each in found))
     fix = next(each["fix"] for each in found if outage.fault in each["problem"])
     if outage.undo:
-        run(outage.undo.replace("FIX", fix))
+        run(outage.undo.replace("FIX", filled(fix)))
         assert_healthy(net, host, outage.option)
 
 
