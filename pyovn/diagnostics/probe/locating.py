@@ -204,7 +204,9 @@ class Locator:
         for port, vm in path.receivers.items():
             if fault := narrow_device(called(port), vm, size):
                 return self._found(fault)
-        if (tunnel := path.next_tunnel()) and (fault := self._narrow_tunnel(tunnel, trial)):
+        departure = path.departure(trial.requests)
+        tunnel = path.tunnel_at(departure) if departure else path.next_tunnel()
+        if tunnel and (fault := self._narrow_tunnel(tunnel, trial)):
             return self._found(fault)
         for link in path.links():
             if fault := _narrow_card(link.uplink, size) or self._narrow_link(link, trial.probe):

@@ -107,10 +107,10 @@ class Sender:
         if trial.reply is None:
             loss = self._loss_of(trial, exchange)
             if trial.reply is None:
-                return self._unless_other_paths_work(loss)
+                return self._unless_other_paths_work(loss, self._size)
         outcome = self._judged(trial, trial.reply)
         if outcome.fate is not ANSWERED:
-            return self._unless_other_paths_work(outcome)
+            return self._unless_other_paths_work(outcome, self._size)
         if self._is_contested():
             return Outcome()
         return self._failure_of_other_paths(trial.reply) or self._failure_at_full_size(trial.reply) or outcome
@@ -182,23 +182,24 @@ class Sender:
 
     # Several backends or routes
 
-    def _on_other_paths(self) -> list[Trial]:
+    def _on_other_paths(self, size: int) -> list[Trial]:
         if len(self._plan.attempts) < 2 or isinstance(self._probe, Ping):
             return []
-        trials = [self._trial(self._size) for _ in range(MAX_PARALLEL - 1)]
+        trials = [self._trial(size) for _ in range(MAX_PARALLEL - 1)]
         self._session.run(trials, [device_of(self._vm)], SHORT_WAITS_S)
         answered = sum(trial.is_answered for trial in trials)
         paths = counted(len(self._plan.attempts), "path")
-        self._session.steps.append(f"the traffic has {paths}; {answered} of {len(trials)} further source ports got a reply")
+        with_size = f" to {size} bytes" if size else ""
+        self._session.steps.append(f"the traffic has {paths}; {answered} of {len(trials)} further source ports got a reply{with_size}")
         return trials
 
-    def _unless_other_paths_work(self, failure: Outcome) -> Outcome:
-        if failure.fate in (LOCATED, UNLOCATED) and any(trial.is_answered for trial in self._on_other_paths()):
+    def _unless_other_paths_work(self, failure: Outcome, size: int) -> Outcome:
+        if failure.fate in (LOCATED, UNLOCATED) and any(trial.is_answered for trial in self._on_other_paths(size)):
             return _only_sometimes(failure)
         return failure
 
     def _failure_of_other_paths(self, first: Reply) -> Outcome | None:
-        for other in self._on_other_paths():
+        for other in self._on_other_paths(self._size):
             if other.reply is None:
                 # The tracked connection keeps the probe on the same path.
                 alone = from_vm(self._vm, other.probe)
@@ -206,6 +207,15 @@ class Sender:
                 return None if alone.is_answered else _only_sometimes(self._locator.lost(alone))
             if other.reply.kind is not first.kind:
                 return _only_sometimes(Outcome(sentence=f"some probes get {first.text}, and others {other.reply.text}"))
+        return None
+
+    def _large_loss_on_other_paths(self, size: int) -> Outcome | None:
+        for other in self._on_other_paths(size):
+            if other.reply is None:
+                alone = from_vm(self._vm, other.probe)
+                self._send(alone)
+                loss = None if alone.reply else self._loss_at_size(alone)
+                return _only_sometimes(loss) if loss else None
         return None
 
     # The size of packets
@@ -227,13 +237,36 @@ class Sender:
         passing_size = size
         if not self._size:
             trial = self._largest_probe(size)
-            if not trial.is_answered:
-                return self._loss_at_size(trial) if trial.reply is None else self._judged(trial, trial.reply)
             passing_size = trial.probe.size
+            if trial.reply is None:
+                loss = self._loss_at_size(trial)
+                return self._unless_other_paths_work(loss, passing_size) if loss else None
+            if not trial.is_answered:
+                return self._judged(trial, trial.reply)
+            if loss := self._large_loss_on_other_paths(passing_size):
+                return loss
         if self._plan.has_gateway_mtu:
             # Such a router limits the packets of both ends.
             size = passing_size
-        return self._failure_on_way_back(size, has_shrunk=passing_size < size)
+        return self._failure_on_way_back(size, has_shrunk=passing_size < size) or self._loss_of_large_replies(passing_size)
+
+    def _loss_of_large_replies(self, size: int) -> Outcome | None:
+        """The reply to a SYN is small, so let a VM that answers pings send a large one. The answer says if that is not possible."""
+        if isinstance(self._probe, Ping):
+            return None
+        target = self._probe.target
+        is_one_vm = self._plan.question.goal.port is not None and len(self._plan.attempts) == 1
+        if not is_one_vm or not self._locator.answers_ping(target, 0):
+            self._session.steps.append("large replies of the target were not tested; that needs one VM which answers pings")
+            return None
+        if self._locator.answers_ping(target, size):
+            self._session.steps.append(f"a ping of {size} bytes got its reply, so large replies pass too")
+            return None
+        self._session.steps.append(f"a small ping got its reply, and one of {size} bytes did not")
+        sentence = f"connections open, but replies of {size} bytes are lost, or else the target ignores large pings"
+        return Outcome(
+            UNLOCATED, sentence, advice=f"compare the MTUs on the way back, and check the firewall of {self._predicted.destination}"
+        )
 
     def _failure_on_way_back(self, size: int, *, has_shrunk: bool) -> Outcome | None:
         """Test the tunnel with large packets, unless a reply of that size has already passed it. The reply to a SYN is always small."""

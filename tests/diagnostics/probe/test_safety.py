@@ -10,7 +10,7 @@ from pyovn.diagnostics.probe import session
 from pyovn.diagnostics.probe.headers import ARP, headers_of, tunneled
 from pyovn.packet import dhcp4, tcp
 from pyovn.packet.address import format_ipv4, parse_mac
-from pyovn.packet.flow import TCP
+from pyovn.packet.flow import ICMP, TCP
 from tests.diagnostics.probe.cloud import checks, filter_frames, nb, probe
 
 ROUTER_MAC = parse_mac("02:00:ac:10:00:0a")
@@ -90,18 +90,20 @@ def test_few_packets_go_to_the_target_and_the_router_and_complete_no_connection(
     with packets_of(net, "n2") as packets:
         assert probe(net, "vm1 vm2 tcp/80")[0] == 0
         net.wait(1)
-    assert {format_ipv4(each.destination) for each in packet_outs} == {"10.0.1.1", "10.0.2.2"} and len(packet_outs) <= 8
+    assert {format_ipv4(each.destination) for each in packet_outs} == {"10.0.1.1", "10.0.2.2"} and len(packet_outs) <= 10
     assert {(format_ipv4(each.source), each.source_mac) for each in packet_outs} == {("10.0.1.2", net.device("vm1").stack.mac)}
     to_server = [each for each in packets if each.protocol == TCP and each.number(2) == 80]
     assert {each.number(13, 1) for each in to_server} == {tcp.SYN, tcp.RST}
 
 
 def test_source_port_is_that_of_no_tracked_connection(net, packet_outs, monkeypatch):
-    monkeypatch.setattr(session, "SOURCE_PORTS", range(50001, 50003))
+    monkeypatch.setattr(session, "SOURCE_PORTS", range(50001, 50005))
     net.vms["vm1"].send("tcp && tcp.flags == 2 && tcp.src == 50001 && tcp.dst == 82 && ip4.dst == 10.0.1.4 && eth.dst == 02:00:0a:00:01:04")
     net.wait(0.1)
     assert probe(net, "--size=100 vm1 vm4 tcp/80")[0] == 0
-    assert {each.number(0) for each in packet_outs if each.protocol == TCP} == {50002}
+    source_ports = {each.number(0) for each in packet_outs if each.protocol == TCP}
+    ping_ids = {each.number(4) for each in packet_outs if each.protocol == ICMP}
+    assert source_ports | ping_ids == {50002, 50003, 50004}
     assert "use all source ports" in probe(net, "vm1 vm4 tcp/80")[1]
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from pyovn.packet.address import parse_mac
-from tests.diagnostics.probe.cloud import cut_one_way, filter_frames, nb, probe
+from tests.diagnostics.probe.cloud import build, cut_one_way, filter_frames, nb, probe
 
 LONG = pytest.mark.long
 
@@ -203,6 +203,33 @@ def test_dead_backend_of_a_load_balancer_is_no_yes(net, undo):
     undo(cut_one_way(net))
     status, text = probe(net, "vm1 10.0.9.9 tcp/80")
     assert status == 2 and "only some connections work: the tunnel to 192.168.0.2 carries nothing" in text, text
+
+
+@LONG
+def test_backend_that_loses_large_packets_is_no_yes():
+    # The source ports choose the backends, and follow the clock, so the test has a cloud of its own.
+    net = build()
+    nb(net, "lb-add lb 10.0.9.9:80 10.0.1.4:80,10.0.2.2:80 -- ls-lb-add web lb")
+    net.cable("n2", "mtu=1500")
+    for _ in range(6):
+        status, text = probe(net, "vm1 10.0.9.9 tcp/80")
+        assert status == 2 and "only some connections work: the path to 192.168.0.2 drops packets" in text, text
+
+
+@LONG
+def test_yes_says_whether_large_replies_were_tested(net):
+    assert "so large replies pass too" in probe(net, "vm1 vm2 tcp/80")[1]
+    nb(net, "acl-add web from-lport 2000 icmp4 drop")
+    status, text = probe(net, "vm1 vm2 tcp/80")
+    assert status == 0 and "large replies of the target were not tested" in text, text
+
+
+@LONG
+@pytest.mark.xfail(reason="a burst size below one packet loses large packets as a small MTU does", strict=True)
+def test_rate_limit_is_not_blamed_on_the_tunnel(net):
+    nb(net, "qos-add web from-lport 100 ip rate=8 burst=8")
+    status, text = probe(net, "vm1 vm2 icmp")
+    assert status != 0 and "ip link set" not in text, text
 
 
 @LONG
