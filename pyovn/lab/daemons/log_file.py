@@ -23,7 +23,7 @@ MODULES = (
     "encaps", "evpn_binding", "exchange", "fail_open", "failure", "gateway", "jsonrpc", "lacp", "lflow", "mac_cache",
     "main", "neighbor", "netdev", "netdev_vport", "northd", "ofctrl", "ofp_flow", "ofproto_dpif", "ofproto_dpif_upcall",
     "ofproto_dpif_xlate", "ovn_ic", "ovn_northd", "ovsdb_idl", "ovsdb_jsonrpc_server", "ovsdb_server", "patch",
-    "physical", "pinctrl", "rconn", "reconnect", "replication", "sflow", "unixctl", "vconn",
+    "physical", "pinctrl", "rconn", "reconnect", "replication", "sflow", "tunnel", "unixctl", "vconn",
 )  # fmt: skip
 """The loggers of the code that runs in the lab."""
 LEVEL_WORDS = {logging.INFO: "INFO", logging.WARNING: "WARN", logging.ERROR: "ERR", logging.CRITICAL: "EMER"}
