@@ -102,14 +102,16 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
         with server.connect() as connection:
             ask(connection, transaction(Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid=DATAPATH)))
             ask(connection, transaction(*flows(ROWS)))
-        text, nested = b"x" * MEGABYTE, b'"' + b',[{"a":1}]' * (MEGABYTE // 10) + b',"'
+        text = b"x" * MEGABYTE
+        nested = b'"' + b',[{"a":1}]' * (MEGABYTE // 10) + b',"'
         floods: dict[str, Callable[[], None]] = {
             f"a message of {megabytes} MB, one string": lambda: one_message(server, megabytes, text),
             f"a message of {megabytes} MB, nested": lambda: one_message(server, megabytes, nested),
             f"{READERS} clients that do not read": lambda: slow_readers(server),
         }
         for name, flood in floods.items():
-            before, memory = measure_latencies(server, SAMPLES), server.memory()
+            before = measure_latencies(server, SAMPLES)
+            memory = server.memory()
             with flood_of(flood) as going_on:
                 most = peak(server, going_on)
                 during = measure_latencies(server, SAMPLES, going_on)
@@ -117,7 +119,8 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
                 f"  {name}: {format_latencies(before)} before, {format_latencies(during)} during; {(most() - memory) / MEGABYTE:.0f} MB",
                 flush=True,
             )
-        before, memory = measure_latencies(server, SAMPLES), server.memory()
+        before = measure_latencies(server, SAMPLES)
+        memory = server.memory()
         idle = [server.connect() for _ in range(connections)]
         for each in idle:
             each.sendall(request("echo"))

@@ -29,7 +29,9 @@ from tenants import Figures, Host
 from pyovn.packet import bfd
 from pyovn.schemas import vswitch
 
-IP_PKTINFO, SO_RCVBUFFORCE, GENEVE_PORT = 8, 33, 6081
+IP_PKTINFO = 8
+SO_RCVBUFFORCE = 33
+GENEVE_PORT = 6081
 INNER_HEADERS = 42
 START_S = 180.0
 WIRE = """
@@ -48,7 +50,8 @@ def answer_for_all_peers() -> None:
     sock.bind(("", GENEVE_PORT))
     while True:
         data, ((_, _, info),), _, (source, _) = sock.recvmsg(2000, 64)
-        start, peer = 8 + 4 * (data[0] & 0x3F) + INNER_HEADERS, info[8:]
+        start = 8 + 4 * (data[0] & 0x3F) + INNER_HEADERS
+        peer = info[8:]
         if data[start - 6 : start - 4] == bfd.PORT.to_bytes(2):
             state = bfd.INIT if data[start + 1] >> 6 == bfd.DOWN else bfd.UP
             flags = state << 6 | (bfd.FINAL if data[start + 1] & bfd.POLL else 0)
@@ -102,7 +105,8 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
         wait_until(lambda: time.sleep(1) or all(status.get("state") == "up" for status in statuses(host)), START_S)
         time.sleep(5)
         flaps = sum(int(status.get("flap_count", 0)) for status in statuses(host))
-        before, start = switch_cpu_s(host), time.monotonic()
+        before = switch_cpu_s(host)
+        start = time.monotonic()
         time.sleep(asked.seconds)
         own, children = (100 * (new - old) / (time.monotonic() - start) for old, new in zip(before, switch_cpu_s(host)))
         yield "share of a core, %", own + children

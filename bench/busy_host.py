@@ -58,7 +58,8 @@ class Usage:
 @contextmanager
 def measured(site: Site) -> Iterator[Usage]:
     """Measure ovs-vswitchd during the block and afterwards until it is idle."""
-    usage, misses = Usage(), site.misses()
+    usage = Usage()
+    misses = site.misses()
     began = site.cpu_s()
     yield usage
     site.await_idle()
@@ -73,7 +74,8 @@ def masks(megaflows: Iterable[str]) -> int:
 
 def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     """Measure the cost of a miss: in the first traffic, in the same traffic after all megaflows were deleted, and for single packets."""
-    keys, source_ports = site.tunnel_keys(), count(40000)
+    keys = site.tunnel_keys()
+    source_ports = count(40000)
 
     def traffic(clients: int = asked.clients) -> Packets:
         port = next(source_ports)
@@ -89,7 +91,8 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
 
     packets, before = traffic(), site.transmitted()
     cold = send(packets)
-    megaflows, delivered = site.megaflows(), (site.transmitted() - before) / len(packets)
+    megaflows = site.megaflows()
+    delivered = (site.transmitted() - before) / len(packets)
     assert delivered > 0.99, f"only {delivered:.0%} of the packets were delivered, so the switches would not do the same work"
     # New connections that the megaflows cover show the cost of everything but the misses.
     figures = {
@@ -100,7 +103,9 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
         "misses": cold.misses,
         "CPU for a first miss, µs": microseconds(cold, send(traffic())),
     }
-    singles, bursts, whole = [], [], []
+    singles = []
+    bursts = []
+    whole = []
     few = min(asked.clients, SINGLE_CLIENTS)
     for _ in range(REPEATS):
         site.purge()
@@ -138,7 +143,9 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     """Measure a constant stream of new connections, with the default megaflow idle time, while a VM starts or stops each second."""
     site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
     site.purge()
-    random, memory, keys = Random(1), [], site.tunnel_keys()
+    random = Random(1)
+    memory = []
+    keys = site.tunnel_keys()
     with measured(site) as usage:
         began = time.monotonic()
         for second in range(asked.seconds):

@@ -16,7 +16,8 @@ from tenants import Host
 
 TABLES = 20
 """The number of tables on each path."""
-MANY_FLOWS, MANY_PORTS = 20_000, 100
+MANY_FLOWS = 20_000
+MANY_PORTS = 100
 BURST = 10
 
 
@@ -24,8 +25,13 @@ class BusySwitch:
     """As in OVN, all packets pass a filter in table 0, and then the tables of one network. Each source address has its own megaflow."""
 
     def __init__(self, host: Host, random: Random, megaflows: int, paths: int) -> None:
-        self._host, self._random, self._megaflows, self._paths = host, random, megaflows, paths
-        self._output, self._is_closed, self._thread = "p2", Event(), ThreadPoolExecutor(1)
+        self._host = host
+        self._random = random
+        self._megaflows = megaflows
+        self._paths = paths
+        self._output = "p2"
+        self._is_closed = Event()
+        self._thread = ThreadPoolExecutor(1)
         host.begin(0, "", ["p1", "p2", "p3"])
         host.vsctl("set", "Open_vSwitch", ".", "other_config:max-idle=3600000")
         self._traffic = self._thread.submit(self._keep_sending, Random(random.random()))

@@ -55,7 +55,8 @@ def children_cpu_s() -> float:
 
 def written(central: Central, tenants: int) -> Figures:
     """Time writing the northbound with `ovn-nbctl`."""
-    start, cpu = time.perf_counter(), children_cpu_s() + central.cpu_s("nb")
+    start = time.perf_counter()
+    cpu = children_cpu_s() + central.cpu_s("nb")
     for first in range(0, tenants, TENANTS_A_CALL):
         some = range(first, min(first + TENANTS_A_CALL, tenants))
         central.nbctl(*(word for tenant in some for command in commands(tenant) for word in ("--", *command)))
@@ -77,7 +78,8 @@ def prepare(kept: Path, tenants: int) -> Path:
 
 def compiled(central: Central) -> Figures:
     """Measure how ovn-northd fills an empty southbound."""
-    start, servers = time.perf_counter(), central.cpu_s("nb", "sb")
+    start = time.perf_counter()
+    servers = central.cpu_s("nb", "sb")
     central.compile()
     yield "from an empty southbound until --wait=sb returns, s", time.perf_counter() - start
     yield "  CPU of ovn-northd, s", central.cpu_s("northd")
@@ -121,7 +123,8 @@ def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequ
         host.begin(number, proxies[number].remote if proxies else central.remote("sb"), ports[number])
         if proxies:
             host.vsctl("add-br", "br-ex", "--", "set", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings=phys:br-ex")
-    start, server = time.perf_counter(), central.cpu_s("sb")
+    start = time.perf_counter()
+    server = central.cpu_s("sb")
     for host in hosts:
         host.daemon("agent", "ovn-controller", host.remote("db"))
     for host, names in zip(hosts, ports):
@@ -144,7 +147,8 @@ def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
     for number in range(PORTS, PORTS + MORE_PORTS + 1):
         if number == PORTS + 1:
             # Start measuring after the first port, because the daemons may build indexes for it.
-            agents, server = controllers_cpu_s(hosts), central.cpu_s("sb")
+            agents = controllers_cpu_s(hosts)
+            server = central.cpu_s("sb")
         transact(central.nb, nb.SCHEMA, port_operations(tenants - 1, number))
         time.sleep(REST_S)
     await_row(central.sb, sb.SCHEMA, "Port_Binding", [["logical_port", "==", f"p{tenants - 1}-{number}"]])
@@ -157,7 +161,9 @@ def with_nb_cfg(central: Central, hosts: Sequence[Host], tenants: int) -> Figure
     first = PORTS + MORE_PORTS + 1 + 2 * VMS
     for number in range(first, first + MORE_PORTS + 1):
         if number == first + 1:
-            agents, server, northd = controllers_cpu_s(hosts), central.cpu_s("sb"), central.cpu_s("northd")
+            agents = controllers_cpu_s(hosts)
+            server = central.cpu_s("sb")
+            northd = central.cpu_s("northd")
         await_row(central.nb, nb.SCHEMA, "NB_Global", [["hv_cfg", ">=", central.count_up(port_operations(tenants - 1, number))]])
         time.sleep(REST_S)
     yield "such a port with --wait=sb: ovn-controller's CPU, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS

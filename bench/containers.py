@@ -40,7 +40,8 @@ def call(plugin: Path, config: dict[str, object], command: str, container: str) 
     """Run a CNI command. Returns its duration in ms and its output."""
     env = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
     env["CNI_ARGS"] = f"IgnoreUnknown=1;K8S_POD_NAME={container}"
-    text, start = json.dumps({"cniVersion": "1.0.0", "type": plugin.name, **config}), time.perf_counter()
+    text = json.dumps({"cniVersion": "1.0.0", "type": plugin.name, **config})
+    start = time.perf_counter()
     done = subprocess.run([plugin], env={**os.environ, **env, "CNI_PATH": str(plugin.parent)}, input=text, capture_output=True, text=True)
     if done.returncode:
         sys.exit(done.stdout + done.stderr)
@@ -52,7 +53,9 @@ def measure(plugin: Path, config: dict[str, object], containers: int) -> None:
     sh("; ".join(f"ip netns add {name}" for name in names))
     in_a_row, answers = zip(*(call(plugin, config, "ADD", name) for name in names[:containers]))
     peer = json.loads(answers[0])["ips"][0]["address"].partition("/")[0]
-    added, passed, deleted = [], [], []
+    added = []
+    passed = []
+    deleted = []
     for name in names[containers:]:
         added.append(call(plugin, config, "ADD", name)[0])
         if reply := re.search(r"time=([\d.]+)", sh(f"ip netns exec {name} ping -n -c 1 -W 2 {peer} || true")):

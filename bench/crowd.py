@@ -23,10 +23,12 @@ from typing import Any, NamedTuple
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, State
 
-START, SUCCESS = b'{"id":', b'"error":null}'
+START = b'{"id":'
+SUCCESS = b'"error":null}'
 UPDATE = re.compile(rb'\{"id":null,"method":"update3","params":\[\["monid",([^\]]*?)(?:,\d+)?\],"([0-9a-f-]{36})"')
 ROWS = re.compile(rb'\{"id":(\d+),"result":\[(true|false),"([0-9a-f-]{36})"')
-PROBE, PROBE_REPLY = b'{"id":"echo","method":"echo","params":[]}', b'{"id":"echo","result":[],"error":null}'
+PROBE = b'{"id":"echo","method":"echo","params":[]}'
+PROBE_REPLY = b'{"id":"echo","result":[],"error":null}'
 TIMER_S = 0.1
 READS_A_TURN = 64
 HANDSHAKES_A_TURN = 4
@@ -138,7 +140,8 @@ class Crowd:
         if client.sock and client.reconnect.due() <= time.monotonic():
             # This thread serves all clients, so the answer may be waiting unread.
             self._serve(client)
-        was_connected, action = client.reconnect.connected, client.reconnect.run(time.monotonic())
+        was_connected = client.reconnect.connected
+        action = client.reconnect.run(time.monotonic())
         if action is Action.CONNECT:
             self._dial(client)
         elif action is Action.PROBE:
@@ -228,7 +231,9 @@ class Crowd:
 
     def _step(self, client: Client) -> None:
         if not client.steps:
-            client.is_synchronized, client.is_downloading, client.first = True, False, client.again
+            client.is_synchronized = True
+            client.is_downloading = False
+            client.first = client.again
             return
         texts = []
         for text, ident, monitor in client.steps.popleft():
@@ -269,4 +274,8 @@ class Crowd:
         if client.is_downloading:
             client.known.clear()
             client.is_downloading = False
-        client.sock, client.awaited, client.is_synchronized, client.unsent, client.tail = None, 0, False, b"", b""
+        client.sock = None
+        client.awaited = 0
+        client.is_synchronized = False
+        client.unsent = b""
+        client.tail = b""

@@ -103,7 +103,9 @@ def acknowledge(site: Site, asked: argparse.Namespace) -> None:
 
 def kinds_of_change(site: Site, asked: argparse.Namespace) -> dict[str, Callable[[int], object]]:
     """Each takes the number of the round, and builds on the kinds before it."""
-    central, hosts, last = site.central, site.shape.hosts, site.shape.hosts - 1
+    central = site.central
+    hosts = site.shape.hosts
+    last = site.shape.hosts - 1
 
     def find(client: object, schema: str, table: str, name: str) -> object:
         query = {"op": "select", "table": table, "where": [["name", "==", name]], "columns": ["_uuid"]}
@@ -148,7 +150,8 @@ def spent_on(site: Site, work: Callable[[], object], share: float) -> float:
 def changes(site: Site, asked: argparse.Namespace) -> Figures:
     attach(site, asked)
     idle = idle_share(site)
-    kinds, lost = kinds_of_change(site, asked), site.lost_connections()
+    kinds = kinds_of_change(site, asked)
+    lost = site.lost_connections()
     with site.probed(site.server, "sb"):
         for change in kinds.values():
             spent_on(site, lambda change=change: change(0), idle)
@@ -196,9 +199,11 @@ def floods(site: Site, asked: argparse.Namespace) -> Figures:
 
 def rush(site: Site, title: str, cause: Callable[[], object], began_with: float | None = None) -> Figures:
     """The figures until all hosts have caught up after `cause`. `began_with` is the CPU time before it, if the server is a new one."""
-    began, before = time.monotonic(), site.server.cpu_s("sb") if began_with is None else began_with
+    began = time.monotonic()
+    before = site.server.cpu_s("sb") if began_with is None else began_with
     cause()
-    counts, lost = site.crowd.counts.copy(), site.lost_connections()
+    counts = site.crowd.counts.copy()
+    lost = site.lost_connections()
     with site.probed(site.server, "sb"):
         wait_until(lambda: not site.crowd.behind, STORM_S)
     counts = site.crowd.counts - counts
@@ -237,7 +242,8 @@ def gateway(site: Site, asked: argparse.Namespace) -> Figures:
     # On a busy machine, upstream's ovn-controller misses the probes while it computes, and begins again.
     set_probes(site, 0)
     host.vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-remote-probe-interval=0")
-    before, count = host.cpu_s("switch"), site.central.count_up([])
+    before = host.cpu_s("switch")
+    count = site.central.count_up([])
     site.start_controller(host, name)
     private = uuids(site.central, "Chassis_Private")[name]
     query = {"op": "select", "table": "Chassis_Private", "where": [["_uuid", "==", private]], "columns": ["nb_cfg"]}

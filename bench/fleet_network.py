@@ -89,7 +89,8 @@ def security_group(name: str, ports: list[str]) -> list[Operation]:
 
 
 def router(number: int, *, is_distributed: bool) -> list[Operation]:
-    outside, subnet = address("172.16", 2 * number + 2), address("10", number)
+    outside = address("172.16", 2 * number + 2)
+    subnet = address("10", number)
     floating = {"external_ip": address("172.16", 2 * number + 3), "logical_ip": f"{subnet}.10", "logical_port": f"vm-N{number}-0"}
     members = [
         insert("HA_Chassis", f"ha{number}_{rank}", chassis_name=name, priority=(number + rank) % len(GATEWAYS) + 1)
@@ -116,7 +117,8 @@ def tenant(number: int, *, is_distributed: bool) -> list[Operation]:
     """A tenant, with its port on the provider network."""
     vms = [vm(number, each) for each in range(VMS)]
     labels = [each["uuid-name"] for each in vms]
-    outer, inner = {"router-port": f"lrp-gw-N{number}", "nat-addresses": "router"}, {"router-port": f"lrp-in-N{number}"}
+    outer = {"router-port": f"lrp-gw-N{number}", "nat-addresses": "router"}
+    inner = {"router-port": f"lrp-in-N{number}"}
     return [
         *vms,
         *security_group(f"pg_N{number}", labels),

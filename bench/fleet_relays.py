@@ -24,7 +24,8 @@ from tenants import Figures, Node
 from pyovn.programs.client.blocking import CallError
 from pyovn.schemas import sb
 
-MEMBERS, RELAYS = ("sb0", "sb1", "sb2"), ("relay0", "relay1")
+MEMBERS = ("sb0", "sb1", "sb2")
+RELAYS = ("relay0", "relay1")
 ELECTION_MS = 10_000
 """Longer than a member needs to send all rows to a relay or ovn-northd."""
 WRITE_S = 0.1
@@ -45,7 +46,8 @@ def start_cluster(site: Site) -> Node:
 
 
 def start_relays(site: Site, sources: str) -> Node:
-    front, site.remotes = site.node("front", site.programs), []
+    front = site.node("front", site.programs)
+    site.remotes = []
     for name in RELAYS:
         port = free_port()
         remotes = {f"p{front.remote(name)}": {}, f"pssl:{port}:127.0.0.1": {"role": ROLE}}
@@ -75,7 +77,8 @@ class Writer:
         self.thread.start()
 
     def _write(self, front: Node, name: str, datapath: object) -> None:
-        client, number = front.client(name), 0
+        client = front.client(name)
+        number = 0
         while not self.is_over.wait(WRITE_S):
             number += 1
             ip = network.address("172.18", number)
@@ -87,7 +90,8 @@ class Writer:
 
 def after_fault(site: Site, title: str, front: Node, fault: Callable[[], None]) -> Figures:
     """Cause a fault and change the northbound. The time ends when the last relay has the change, and all hosts are up to date."""
-    start, counts = time.monotonic(), site.crowd.counts.copy()
+    start = time.monotonic()
+    counts = site.crowd.counts.copy()
     with site.probed(front, RELAYS[-1]):
         fault()
         count = site.central.count_up([])
@@ -113,7 +117,8 @@ def behind_relays(site: Site, asked: argparse.Namespace) -> Figures:
     for host in site.hosts:
         host.point_to(",".join(site.remotes))
     clients = [site.client(number) for number in site.light_hosts(asked.real, asked.clients)]
-    start, before = time.monotonic(), front.cpu_s(*RELAYS)
+    start = time.monotonic()
+    before = front.cpu_s(*RELAYS)
     site.new_crowd(clients)
     assert wait_until(lambda: not site.crowd.behind)
     yield "all hosts connect to the relays: elapsed, s", time.monotonic() - start

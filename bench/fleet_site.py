@@ -87,7 +87,8 @@ class Certificates:
     """A certificate for each name. All have the same key, which saves minutes and makes no handshake cheaper."""
 
     def __init__(self, folder: Path) -> None:
-        self.key, self.authority = folder / "key.pem", folder / "authority.pem"
+        self.key = folder / "key.pem"
+        self.authority = folder / "authority.pem"
         if not self.authority.exists():
             folder.mkdir(parents=True, exist_ok=True)
             self._request("authority", "-newkey", "rsa:2048", "-nodes", "-keyout", folder / "authority-key.pem")
@@ -135,7 +136,8 @@ def build(shape: Shape) -> None:
         for number, name in enumerate([*map(network.host_name, range(shape.hosts)), *network.GATEWAYS]):
             transact(central.sb, sb.SCHEMA, network.chassis(name, number))
         central.compile()
-        chassis, places = uuids(central, "Chassis"), network.placement(shape.hosts)
+        chassis = uuids(central, "Chassis")
+        places = network.placement(shape.hosts)
         bound = [network.update("Port_Binding", "logical_port", port, chassis=chassis[host], up=True) for port, host in places.items()]
         transact(central.sb, sb.SCHEMA, bound)
         settle(central)
@@ -151,7 +153,8 @@ class Site(ExitStack):
     def __init__(self, shape: Shape, programs: Path) -> None:
         super().__init__()
         build(shape)
-        self.shape, self.programs = shape, programs
+        self.shape = shape
+        self.programs = programs
         self.work = Path(self.enter_context(TemporaryDirectory(prefix="fleet")))
         self.certificates = Certificates(shape.kept / "certificates")
         self.central = self.enter_context(closing(Central(self.work / "central", OURS)))
@@ -205,7 +208,8 @@ class Site(ExitStack):
 
     def compute_host(self, number: int, remote: str) -> Host:
         """Start a real compute host, and wait until its ports are up."""
-        name, ports = network.host_name(number), network.vms_of(number, self.shape.hosts)
+        name = network.host_name(number)
+        ports = network.vms_of(number, self.shape.hosts)
         host = self.host(name, number, remote, ports)
         self.start_controller(host, name)
         for port in ports:
@@ -235,7 +239,8 @@ class Site(ExitStack):
     def client(self, number: int, kind: str = "again", *, has_rows: bool = True) -> Client:
         """A light client that begins with the requests `cold` or `again`. Without `has_rows`, it asks only for later changes."""
         name = network.host_name(number)
-        first, again = self._steps_of(kind, number, has_rows), self._steps_of("again", number, has_rows)
+        first = self._steps_of(kind, number, has_rows)
+        again = self._steps_of("again", number, has_rows)
         return Client(self.certificates.context(name), Reconnect(shuffled(self.remotes, name)), first, again)
 
     def _steps_of(self, kind: str, number: int, has_rows: bool) -> list[list[Asked]]:
@@ -258,7 +263,9 @@ class Site(ExitStack):
     @contextmanager
     def probed(self, node: Node, name: str) -> Iterator[None]:
         """Send echo requests to a server during the block. `longest_silence_s` becomes the most CPU time that it spends before a reply."""
-        pid, client, is_over = node.running[name].pid, node.client(name), threading.Event()
+        pid = node.running[name].pid
+        client = node.client(name)
+        is_over = threading.Event()
         self.longest_silence_s = 0.0
 
         def ping() -> None:

@@ -24,7 +24,8 @@ from typing import Any, NamedTuple
 from forwarding.report import number
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE, README = ROOT / "docs/reference/benchmarks.md", ROOT / "README.md"
+PAGE = ROOT / "docs/reference/benchmarks.md"
+README = ROOT / "README.md"
 MIN_ROUNDS = 3
 MAX_BUSY_CORES = 0.2
 ROUND_LIMIT_S = 3600
@@ -47,7 +48,8 @@ class Table(NamedTuple):
 
 DAEMONS = {"ours": "pyovn", "reference": "Upstream"}
 TRAFFIC = {"tcp": "One TCP stream (Gbit/s)", "udp": "64-byte UDP packets (thousands/s)", "connect": "New TCP connections a second"}
-COMPILATION, MISS = "from an empty southbound until --wait=sb returns, s", "CPU for a later miss, µs"
+COMPILATION = "from an empty southbound until --wait=sb returns, s"
+MISS = "CPU for a later miss, µs"
 TABLES = {
     "one-host": Table(
         "packets.py --rounds 1 --only one-host ebpf kernel python ovs-tso tcp udp connect ping",
@@ -271,7 +273,8 @@ def measure(command: str, further: list[str], asked: argparse.Namespace) -> list
 
 def main() -> None:
     asked = options()
-    commit, results = output_of("git", "rev-parse", "--short=8", "HEAD"), {}
+    commit = output_of("git", "rev-parse", "--short=8", "HEAD")
+    results = {}
     for name in asked.tables or TABLES:
         table = TABLES[name]
         command = f"bench/{table.command} {table.sizes[asked.small]}".strip()

@@ -27,7 +27,8 @@ from startup import OURS, find_program
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb, vswitch
 
-VMS, SETTLE_S = 10, 10
+VMS = 10
+SETTLE_S = 10
 _PREPARE = 'mount -t sysfs sys /sys && ip link set lo up && exec "$@"'
 UNSHARE = "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", _PREPARE, "sh"
 COMMANDS = {
@@ -43,7 +44,8 @@ class Machine:
     """Runs the programs of one installation, with all their files in one directory."""
 
     def __init__(self, programs: Path, work: str) -> None:
-        self.programs, self.work = programs, work
+        self.programs = programs
+        self.work = work
         os.environ.update({f"{project}_{kind}DIR": work for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")})
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
@@ -70,7 +72,8 @@ class Machine:
         self.run(f"ovn-nbctl --wait=sb ls-add s -- {router} -- acl-add s to-lport 1 ip allow-related{ports}")
 
     def start_host(self) -> None:
-        kind, common = "system" if self.programs == OURS else "netdev", "--pidfile --log-file --monitor"
+        kind = "system" if self.programs == OURS else "netdev"
+        common = "--pidfile --log-file --monitor"
         self.start(f"ovsdb-server {common} --remote=punix:db.sock {self.work}/conf.db")
         ids = f"system-id=host ovn-encap-type=geneve ovn-encap-ip=192.0.2.1 ovn-bridge-datapath-type={kind}".split()
         ids.append(f'ovn-remote="unix:{self.work}/ovnsb_db.sock"')
@@ -93,7 +96,8 @@ def processes() -> set[Path]:
 
 
 def process_megabytes(some: Iterable[Path]) -> float:
-    anonymous, files = 0, dict[tuple[str, str], int]()
+    anonymous = 0
+    files = dict[tuple[str, str], int]()
     for process in some:
         anonymous += _kilobytes((process / "smaps_rollup").read_text(), "Pss_Anon")
         for head, body in re.findall(r"^([0-9a-f]+-.*)\n((?:[A-Z].*\n)+)", (process / "smaps").read_text(), re.MULTILINE):

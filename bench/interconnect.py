@@ -64,7 +64,8 @@ def add(world: World, first: int, last: int) -> None:
         row = {"ip_prefix": f"10.{100 + number // 250}.{number % 250}.0/24", "nexthop": "10.9.0.9"}
         operations.append({"op": "insert", "table": "Logical_Router_Static_Route", "row": row, "uuid-name": f"r{number}"})
     members = ["set", [["named-uuid", f"r{number}"] for number in range(first, last)]]
-    where, mutations = [["name", "==", "lr1"]], [["static_routes", "insert", members]]
+    where = [["name", "==", "lr1"]]
+    mutations = [["static_routes", "insert", members]]
     world.zones["az1"].transact([*operations, {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations}])
     begun = time.monotonic()
     while len(world.zones["az2"].dump("nb")["Logical_Router_Static_Route"]) < last:

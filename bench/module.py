@@ -38,7 +38,8 @@ vm:
   vm2: {switch: db, address: 10.0.2.12, mac: "02:00:00:00:00:02"}
   vm3: {switch: db, address: 10.0.2.13, mac: "02:00:00:00:00:03"}
 """
-VIP, ROUNDS = "10.96.0.1", 50
+VIP = "10.96.0.1"
+ROUNDS = 50
 
 
 def network() -> Network:
@@ -66,13 +67,12 @@ def kernel_key(flow: PacketFields) -> bytes:
 
 def misses(net: Network) -> list[float]:
     """For each megaflow of the connections, the seconds to parse the kernel's key, translate it, and encode mask and actions."""
-    ofproto, kernel = (
-        net.nodes["node1"].switch.ofproto,
-        Kernel(lambda port: port.number, lambda meter: 1, lambda zone, flow: None, hash_algorithm=0),
-    )
+    ofproto = net.nodes["node1"].switch.ofproto
+    kernel = Kernel(lambda port: port.number, lambda meter: 1, lambda zone, flow: None, hash_algorithm=0)
     seconds = []
     for old in [megaflow for megaflow in ofproto.changes.every if megaflow.key[slot.NW_PROTO] == TCP]:
-        key, began = kernel_key(old.key), time.process_time()
+        key = kernel_key(old.key)
+        began = time.process_time()
         for _ in range(ROUNDS):
             flow = key_shapes.ParsedKey(key, 1).flow
             new = translate(ofproto, old.point, flow)[0]

@@ -46,7 +46,8 @@ class Ours:
 
     def __init__(self) -> None:
         self.before = resident_megabytes(os.getpid())
-        self.northbound, self.southbound = new_database(nb), new_database(sb)
+        self.northbound = new_database(nb)
+        self.southbound = new_database(sb)
         self.store = Local(self.northbound)
         self.northd: Northd | None = None
         self.collector = Collector()
@@ -55,7 +56,8 @@ class Ours:
 
     def commit_and_wait(self, operations: list[Operation]) -> float:
         """Commit to the northbound and run ovn-northd. Returns the elapsed seconds."""
-        start, cpu = time.perf_counter(), time.process_time()
+        start = time.perf_counter()
+        cpu = time.process_time()
         outcome = self.store.transact(operations)
         assert outcome.error is None, outcome.error
         if self.northd is not None:
@@ -71,14 +73,16 @@ class Ours:
         """Write the cluster to the northbound and compile it. Returns the elapsed and CPU seconds of compiling."""
         self.commit_and_wait(list(cluster(shape)))
         self.northd = Northd(Local(self.northbound), Local(self.southbound))
-        start, cpu = time.perf_counter(), time.process_time()
+        start = time.perf_counter()
+        cpu = time.process_time()
         self.northd.tick(0.0)
         return time.perf_counter() - start, time.process_time() - cpu
 
     def report(self, shape: Shape) -> None:
         """Build the cluster, and print the time and memory that it took."""
         wall, cpu = self.build(shape)
-        flows, held = len(self.southbound.tables["Logical_Flow"].rows), resident_megabytes(os.getpid()) - self.before
+        flows = len(self.southbound.tables["Logical_Flow"].rows)
+        held = resident_megabytes(os.getpid()) - self.before
         print(f"ours: {flows} flows from empty in {wall:.2f} s ({cpu:.2f} s of CPU); {held} MB with both databases")
 
 
@@ -118,7 +122,8 @@ def with_daemons(implementation: str, programs: Path, shape: Shape, names: list[
 
 def main() -> None:
     asked = options()
-    shape, names = Shape(*asked.shape), [name for name in CHANGES if asked.only in name]
+    shape = Shape(*asked.shape)
+    names = [name for name in CHANGES if asked.only in name]
     columns = with_daemons("ours", OURS, shape, names, asked.rounds) if asked.daemons else in_process(shape, names, asked.rounds)
     if "PYOVN_REFERENCE" in os.environ:
         columns |= with_daemons("reference", Path(os.environ["PYOVN_REFERENCE"]), shape, names, asked.rounds)

@@ -35,7 +35,8 @@ KINDS = (
 def flows(count: int) -> Iterator[str]:
     """The lines of a file of flows."""
     for number in range(count):
-        mac, ip = (10 << 40 | number).to_bytes(6).hex(":"), ".".join(map(str, (10 << 24 | number).to_bytes(4)))
+        mac = (10 << 40 | number).to_bytes(6).hex(":")
+        ip = ".".join(map(str, (10 << 24 | number).to_bytes(4)))
         text = KINDS[number % len(KINDS)].format(number=number, switch=number // 400, port=number % 400, mac=mac, ip=ip)
         yield f"cookie={number * 2654435761 % 2**32},{text}\n"
 
@@ -58,9 +59,11 @@ def bridge(programs: Path) -> Iterator[Path]:
 
 def best_ms(command: list[str | Path], runs: int) -> tuple[float, float]:
     """The shortest elapsed time and the shortest CPU time of several runs of a command."""
-    times, works = [], []
+    times = []
+    works = []
     for _ in range(runs):
-        start, before = time.perf_counter(), children_cpu_s()
+        start = time.perf_counter()
+        before = children_cpu_s()
         subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
         times.append(time.perf_counter() - start)
         works.append(children_cpu_s() - before)

@@ -42,12 +42,18 @@ from tests.integration.network import Network, network
 from tests.integration.traffic import Going, inside, listening, working
 
 CONNECTIONS = 1_000_000
-DEADLINE_S, INTERVAL_S, WARM_UP_S = 0.1, 0.025, 1.0
+DEADLINE_S = 0.1
+INTERVAL_S = 0.025
+WARM_UP_S = 1.0
 BROADCAST, ROUTER, GATEWAY, OUTSIDE = b"\xff" * 6, *map(bytes.fromhex, ("020000000101", "020000000102", "020000000201"))
 QUIET, NOISY, NEIGHBOR, REMOTE, BRIDGE = range(11, 16)
 """The last byte of each VM's addresses. The VM `BRIDGE` has no port security, and OVN learns its MAC addresses."""
-NET, PUBLIC, SERVERS = 0x0A000000, 0xC0000200, 0x64400000
-REJECTED, LOGGED, CLOSED = 9, 514, 81
+NET = 0x0A000000
+PUBLIC = 0xC0000200
+SERVERS = 0x64400000
+REJECTED = 9
+LOGGED = 514
+CLOSED = 81
 
 SETUP = r"""
 underlay
@@ -167,7 +173,8 @@ def wire(net: Network, machine: str, eth_type: int = 0) -> socket.socket:
 
 def flood(sender: socket.socket, frames: list[bytes], rate: int, going: Going) -> float:
     """Send the frames in a cycle at `rate` packets per second. Returns the rate that was achieved."""
-    began, sent = time.monotonic(), 0
+    began = time.monotonic()
+    sent = 0
     while going():
         for _ in range(min(int((time.monotonic() - began) * rate) - sent, 100)):
             with suppress(OSError):
@@ -304,7 +311,8 @@ def walks(net: Network) -> Iterator[list[str]]:
     net.run("on hv1 ovs-vsctl -- --id=@d create Datapath datapath_version=0 -- set Open_vSwitch . datapaths:system=@d")
     net.run("on hv1 ovs-vsctl add-zone-tp system zone=999 udp_first=900")
     net.run(f"on hv1 ovs-ofctl add-flow br-int 'priority=999,udp,in_port=vm{NOISY},actions=ct(commit,zone=999)'")
-    frame, longest = to_vm(NOISY, CLOSED, 0), longest_in(net.folder / "run/hv1/turn")
+    frame = to_vm(NOISY, CLOSED, 0)
+    longest = longest_in(net.folder / "run/hv1/turn")
     with wire(net, f"vm{NOISY}") as sender:
         for number in range(CONNECTIONS):
             sender.send(frame[:34] + (0x10001 + number).to_bytes(4) + frame[38:])

@@ -86,7 +86,8 @@ class Running:
 
     def timed(self, action: Callable[[], object]) -> Figure:
         """Run `action` and measure its cost."""
-        cpu, start = self.cpu_s(), time.perf_counter()
+        cpu = self.cpu_s()
+        start = time.perf_counter()
         action()
         return Figure(time.perf_counter() - start, self.cpu_s() - cpu)
 
@@ -160,7 +161,8 @@ ECHO = request("echo")
 def ask(connection: socket.socket, data: bytes) -> bytes:
     """Send a request and return its reply. Exits if the reply is an error."""
     connection.sendall(data)
-    framer, whole = Framer(), list[bytes]()
+    framer = Framer()
+    whole = list[bytes]()
     while not whole:
         whole = framer.feed(connection.recv(PIECE))
     if b'"error":null' not in whole[0][:60] + whole[0][-60:]:
@@ -171,7 +173,9 @@ def ask(connection: socket.socket, data: bytes) -> bytes:
 def pipelined(connections: list[socket.socket], requests: list[bytes], window: int) -> None:
     """Spread the requests over the connections, with up to `window` outstanding on each, until all are answered."""
     shares = [requests[start :: len(connections)] for start in range(len(connections))]
-    waiting, sent, tails = [0] * len(connections), [0] * len(connections), [b""] * len(connections)
+    waiting = [0] * len(connections)
+    sent = [0] * len(connections)
+    tails = [b""] * len(connections)
     by_fd = {connection.fileno(): index for index, connection in enumerate(connections)}
     poller = select.poll()
     left = len(requests)
@@ -204,7 +208,8 @@ def longest_pause(server: Running, during: subprocess.Popen[bytes]) -> float:
     with server.connect() as connection:
         while during.poll() is None:
             number += 1
-            start, _ = time.perf_counter(), ask(connection, small(number))
+            start = time.perf_counter()
+            _ = ask(connection, small(number))
             longest = max(longest, time.perf_counter() - start)
     return longest
 
@@ -213,7 +218,8 @@ def measured(programs: Path, folder: Path, rows: int) -> dict[str, Figure]:
     """The figures of one server."""
     folder.mkdir()
     figures: dict[str, Figure] = {}
-    bulk, smalls = transaction(*flows(rows)), [small(number) for number in range(3 * SMALL)]
+    bulk = transaction(*flows(rows))
+    smalls = [small(number) for number in range(3 * SMALL)]
     with served(programs, folder) as server, server.connect() as one:
         ask(one, transaction(Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid=DATAPATH)))
         empty = server.memory()
@@ -255,7 +261,8 @@ def copied(reply: bytes) -> Figure:
     """The time that a client needs to decode its initial monitor reply, which arrives in pieces, into the rows of its replica."""
     classes = tables_of(sb)
     copy = Copy(sb.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
-    cpu, start = time.process_time(), time.perf_counter()
+    cpu = time.process_time()
+    start = time.perf_counter()
     framer = Framer()
     with gc_paused():
         pieces = (reply[start : start + PIECE] for start in range(0, len(reply), PIECE))

@@ -31,7 +31,15 @@ from pyovn.openflow.message import (
 from pyovn.openflow.message_codec import decode, encode
 
 VERSION = 6
-HELLO, ECHO, VENDOR, FEATURES, FLOW_MOD, PARTS, BARRIER, BUNDLE, ADD = 0, 2, 4, 5, 14, 18, 20, 33, 34
+HELLO = 0
+ECHO = 2
+VENDOR = 4
+FEATURES = 5
+FLOW_MOD = 14
+PARTS = 18
+BARRIER = 20
+BUNDLE = 33
+ADD = 34
 PIECE = 1 << 20
 ANSWERS = {
     FeaturesRequest: FeaturesReply(1),
@@ -53,7 +61,9 @@ class Session:
     def read(self) -> bool:
         """Read and answer the available messages. Returns False at the end of the stream."""
         data = self.stream.recv(PIECE)
-        data, at, answers = self._rest + data if self._rest else data, 0, []
+        data = self._rest + data if self._rest else data
+        at = 0
+        answers = []
         while len(data) - at >= 8:
             size = data[at + 2] << 8 | data[at + 3]
             if len(data) - at < size:
@@ -64,7 +74,8 @@ class Session:
             else:
                 answers.append(answer(kind, data[at : at + size]))
             at += size
-        was, self._rest = len(self._rest), data[at:]
+        was = len(self._rest)
+        self._rest = data[at:]
         if any(answers):
             self.stream.sendall(b"".join(answers))
         return len(data) > was

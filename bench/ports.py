@@ -42,7 +42,8 @@ def measure(programs: Path, tools: Path, provider: str, ports: list[str]) -> Ite
         host.vsctl("add-br", "br0", "--", "set", "Bridge", "br0", "fail_mode=secure", *["datapath_type=netdev"] * is_userspace)
         for command in ("add-port", "del-port"):
             time.sleep(1)
-            began, cpu_s = time.monotonic(), host.cpu_s("switch")
+            began = time.monotonic()
+            cpu_s = host.cpu_s("switch")
             host.vsctl(*(word for port in ports for word in ("--", command, "br0", port)))
             yield from (time.monotonic() - began, host.cpu_s("switch") - cpu_s)
         host.run("ovs-appctl", "-t", host.path / "switch.ctl", "exit", "--cleanup")

@@ -51,7 +51,8 @@ def _join(table: str, owner: str, column: str, name: str) -> dict[str, Any]:
 
 def gateway_operations(tenant: int) -> Json:
     """Attach a tenant's router to the provider network, with SNAT and the options that Neutron sets."""
-    router, (mac, ip) = f"r{tenant}", outside(tenant)
+    router = f"r{tenant}"
+    mac, ip = outside(tenant)
     options = ["map", [["always_learn_from_arp_request", "false"], ["dynamic_neigh_routers", "true"]]]
     ranked = GATEWAYS if tenant % 2 else GATEWAYS[::-1]
     hosts = ["set", [["named-uuid", f"{name}_{tenant}"] for name in ranked]]
@@ -89,7 +90,8 @@ def foreign_changes(tenants: int) -> Iterator[Json]:
     """An endless cycle of changes by the upper half of the tenants: a router on the provider network, a floating IP, an ACL, two ports."""
     half = tenants // 2
     for number in count():
-        tenant, again = half + number % half, number // half
+        tenant = half + number % half
+        again = number // half
         yield [_insert("Logical_Router", "r", name=f"r{tenants + number}"), *gateway_operations(tenants + number)]
         yield floating_operations(tenant, 1 + again)
         yield acl_operations(tenant, again)
@@ -100,7 +102,9 @@ class Proxy:
     """A Unix socket proxy that delays the server's messages by `delay_s` and counts the client's bytes."""
 
     def __init__(self, path: Path, remote: str) -> None:
-        self.remote, self.delay_s, self.sent = f"unix:{path}", 0.0, 0
+        self.remote = f"unix:{path}"
+        self.delay_s = 0.0
+        self.sent = 0
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(str(path))
         self._listener.listen()
@@ -108,7 +112,8 @@ class Proxy:
 
     def _accept(self, path: str) -> None:
         while True:
-            client, server = self._listener.accept()[0], socket.socket(socket.AF_UNIX)
+            client = self._listener.accept()[0]
+            server = socket.socket(socket.AF_UNIX)
             server.connect(path)
             line: queue.Queue[tuple[float, bytes]] = queue.Queue()
             _background(self._forward, client, server)
@@ -145,7 +150,11 @@ class Arrivals:
 
     def __init__(self, node: Node, server: str, database: str, row: dict[str, Any], read: Callable[[Any], int]) -> None:
         self._times: list[tuple[int, float]] = []
-        self._node, self._server, self._database, self._row, self._read = node, server, database, row, read
+        self._node = node
+        self._server = server
+        self._database = database
+        self._row = row
+        self._read = read
 
     def follow(self, last: int) -> None:
         """Record the time of each change of the column until its value is at least `last`."""
@@ -186,7 +195,9 @@ class Churn:
     """Measures how other tenants' changes affect two hosts. In `delays`, the second host gets its southbound messages late."""
 
     def __init__(self, central: Central, hosts: Sequence[Host], proxies: Sequence[Proxy], tenants: int) -> None:
-        self._central, self._hosts, self._proxies = central, hosts, proxies
+        self._central = central
+        self._hosts = hosts
+        self._proxies = proxies
         self._own = [vms_of(number, tenants)[0][0] for number in range(len(hosts))]
         self._changes = foreign_changes(tenants)
 
@@ -197,7 +208,9 @@ class Churn:
     def costs(self) -> Figures:
         """Measure the traffic and CPU time that a change by another tenant causes."""
         self._rest()
-        server, agent, sent = self._central.cpu_s("sb"), self._hosts[0].cpu_s("agent"), self._proxies[0].sent
+        server = self._central.cpu_s("sb")
+        agent = self._hosts[0].cpu_s("agent")
+        sent = self._proxies[0].sent
         for _ in range(QUIET_CHANGES):
             transact(self._central.nb, nb.SCHEMA, next(self._changes))
             time.sleep(1 / CHANGES_A_SECOND)
@@ -231,7 +244,8 @@ class Churn:
         self._proxies[1].delay_s = 0.0
 
     def _probes(self, seconds: int) -> Iterator[Probe]:
-        start, pause = time.time(), CHANGES_A_SECOND // 2
+        start = time.time()
+        pause = CHANGES_A_SECOND // 2
         for step in range(2 * seconds * pause):
             time.sleep(max(0.0, start + step / CHANGES_A_SECOND - time.time()))
             transact(self._central.nb, nb.SCHEMA, next(self._changes))

@@ -30,7 +30,8 @@ class Central:
     """The running daemons, and a connection to each database server."""
 
     def __init__(self, programs: Path, work: Path) -> None:
-        self.programs, self.work = programs, work
+        self.programs = programs
+        self.work = work
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.cfg = 0
         for name, module in (("nb", nb), ("sb", sb)):

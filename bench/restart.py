@@ -27,7 +27,11 @@ from startup import OURS
 
 from pyovn.core.compiled import IS_COMPILED
 
-FLOWS, ROUNDS, INTERVAL_S, SETTLE_S, PATIENCE_S = 5000, 7, 0.005, 2.0, 60.0
+FLOWS = 5000
+ROUNDS = 7
+INTERVAL_S = 0.005
+SETTLE_S = 2.0
+PATIENCE_S = 60.0
 ETHERTYPE = 0x88B5
 FORWARD = "table=0,in_port=1 actions=move:eth_src[0..31]->reg0,output:2\n"
 """The flow for the probes. It reads the source address, so that each address needs its own megaflow."""
@@ -38,7 +42,9 @@ class Host:
     """One implementation's daemons, with a bridge between two veth pairs."""
 
     def __init__(self, name: str, folder: Path, ctl: Path, path: str) -> None:
-        self.name, self.folder, self.ctl = name, folder, ctl
+        self.name = name
+        self.folder = folder
+        self.ctl = ctl
         directories = dict.fromkeys(("OVS_RUNDIR", "OVS_LOGDIR", "OVS_DBDIR", "OVS_SYSCONFDIR"), str(folder))
         self.env = {"PATH": f"{path}:{os.environ['PATH']}", **directories}
         self.sent = count(1)
@@ -76,7 +82,8 @@ class Host:
 
     def _settle(self, arrivals: list[float]) -> int:
         """Wait until a probe arrives, and a little longer; returns the number of arrivals."""
-        known, ends = len(arrivals), time.monotonic() + PATIENCE_S
+        known = len(arrivals)
+        ends = time.monotonic() + PATIENCE_S
         while len(arrivals) == known:
             assert time.monotonic() < ends, f"{self.name} does not forward"
             time.sleep(INTERVAL_S)

@@ -169,10 +169,12 @@ def commands(programs: Path, remote: str) -> dict[str, list[str | Path]]:
 def median_ms(command: list[str | Path]) -> tuple[float, float]:
     """The median elapsed time and median CPU time of a command, which must succeed."""
     environment = {key: value for key, value in os.environ.items() if key != "PYTHONDONTWRITEBYTECODE"}
-    times, works = [], []
+    times = []
+    works = []
     for run in range(RUNS):
         words = [word % run if isinstance(word, str) and NEW in word else word for word in command]
-        start, before = time.perf_counter(), children_cpu_s()
+        start = time.perf_counter()
+        before = children_cpu_s()
         done = subprocess.run(words, capture_output=True, text=True, env=environment, check=False)
         times.append(time.perf_counter() - start)
         works.append(children_cpu_s() - before)
@@ -199,7 +201,8 @@ def main() -> None:
     bare = [median_ms([sys.executable, *flags, "-c", "pass"]) for flags in ([], ["-I", "-S"])]
     print(f"bare python -c pass {shown(bare[0])}, -I -S {shown(bare[1])}")
     for name, folder in folders.items():
-        small, big = measure(folder, PORTS_A_SWITCH), measure(folder, large)
+        small = measure(folder, PORTS_A_SWITCH)
+        big = measure(folder, large)
         for command in small:
             print(f"{name:10} {command:28} {shown(small[command])} with {PORTS_A_SWITCH} ports, {shown(big[command])} with {large}")
 

@@ -37,7 +37,9 @@ def addresses(tenant: int, number: int) -> str:
 
 def commands(tenant: int) -> Iterator[list[str]]:
     """The 67 commands of `ovn-nbctl` for a router, a switch, its ports with port security, and a port group with two ACLs."""
-    router, switch, group = f"r{tenant}", f"s{tenant}", f"g{tenant}"
+    router = f"r{tenant}"
+    switch = f"s{tenant}"
+    group = f"g{tenant}"
     mac, ip = addresses(tenant, -1).split()
     yield from (["lr-add", router], ["ls-add", switch], ["lrp-add", router, f"{router}-s", mac, f"{ip}/24"])
     yield ["lsp-add-router-port", switch, f"{switch}-r", f"{router}-s"]
@@ -154,7 +156,8 @@ class Central(Node):
     def count_up(self, operations: list[dict[str, Any]]) -> int:
         """Commit operations to the northbound and increment `nb_cfg`. Returns the new `nb_cfg`."""
         top = {"table": "NB_Global", "where": []}
-        count, read = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}, top | {"op": "select", "columns": ["nb_cfg"]}
+        count = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}
+        read = top | {"op": "select", "columns": ["nb_cfg"]}
         return int(transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"])
 
     def commit_and_wait(self, operations: list[dict[str, Any]]) -> None:

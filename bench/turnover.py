@@ -24,7 +24,8 @@ SAMPLES = 10
 
 
 def creation(tenant: int) -> list[str]:
-    name, mac = f"t{tenant}", f"02:00:{tenant >> 8:02x}:{tenant & 255:02x}:00"
+    name = f"t{tenant}"
+    mac = f"02:00:{tenant >> 8:02x}:{tenant & 255:02x}:00"
     subnet = f"10.{tenant >> 8}.{tenant & 255}"
     return [
         f"ls-add {name}s -- lr-add {name}r -- lrp-add {name}r {name}rs {mac}:01 {subnet}.1/24",

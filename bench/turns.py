@@ -56,11 +56,14 @@ def longest_in(file: Path) -> memoryview[float]:
 
 def run_watched(file: str, program: str, *words: str) -> None:
     """Run a daemon in this process, and record its longest loop iteration in `file`."""
-    longest, wait, began = longest_in(Path(file)), Loop._dispatch, [0.0]
+    longest = longest_in(Path(file))
+    wait = Loop._dispatch
+    began = [0.0]
 
     def timed(loop: Loop, wait_s: float) -> None:
         now = time.thread_time()
-        longest[0], began[0] = max(longest[0], now - (began[0] or now)), now
+        longest[0] = max(longest[0], now - (began[0] or now))
+        began[0] = now
         wait(loop, wait_s)
 
     Loop._dispatch = timed  # type: ignore[assignment, method-assign]
@@ -113,7 +116,8 @@ def describe(central: Central, ports: int, tunnels: int) -> list[str]:
     places = [divmod(number, ON_A_SWITCH) for number in range(ports)]
     words = [word for switch in sorted({switch for switch, _ in places}) for word in ("--", "ls-add", f"s{switch}")]
     for switch, number in places:
-        name, own = f"p{switch}-{number}", addresses(switch, number)
+        name = f"p{switch}-{number}"
+        own = addresses(switch, number)
         words += ["--", "lsp-add", f"s{switch}", name, "--", "lsp-set-addresses", name, own, "--", "lsp-set-port-security", name, own]
     members = ",".join(f"172.{16 + number // 250}.{number % 250}.7" for number in range(SET))
     central.nbctl(*words, "--", "create", "Address_Set", "name=many", f"addresses={members}")
@@ -165,7 +169,8 @@ def mixed_operations(asked: argparse.Namespace) -> float:
         for operation in switch.mix(asked.operations):
             began = time.monotonic()
             operation()
-            name, longest_ms = operation.__name__.replace("_", " "), host.take_turn("switch")
+            name = operation.__name__.replace("_", " ")
+            longest_ms = host.take_turn("switch")
             results.append((longest_ms, name))
             megabytes = resident_megabytes(host.running["switch"].pid)
             print(f"{name:32} {longest_ms:4.0f} ms  {time.monotonic() - began:5.1f} s in all  {megabytes} MB", flush=True)

@@ -19,7 +19,8 @@ TABLES = range(1, 30)
 NEIGHBORS = 50
 """The number of other ports' flows in every table, so that look-ups are not trivial."""
 
-FRAMES, CONNECTIONS = 40_000, 4_000
+FRAMES = 40_000
+CONNECTIONS = 4_000
 
 
 def pipeline(board: Board, *, tracked: bool) -> None:
@@ -45,7 +46,8 @@ def pipeline(board: Board, *, tracked: bool) -> None:
 
 def measure(board: Board, frames: list[bytes]) -> float:
     """Frames per second of CPU time. The output is collected every 64 frames, as the daemon does."""
-    receive, take = board.switch.receive, board.switch.take
+    receive = board.switch.receive
+    take = board.switch.take
     started = time.process_time()
     for start in range(0, len(frames), 64):
         for frame in frames[start : start + 64]:
@@ -63,7 +65,8 @@ def connect(board: Board, count: int) -> float:
         for client in range(1024, 1024 + count)
         for side, flags in exchange
     ]
-    receive, take = board.switch.receive, board.switch.take
+    receive = board.switch.receive
+    take = board.switch.take
     started = time.process_time()
     for port, frame in packets:
         receive(port, frame, 1.0)
@@ -81,7 +84,8 @@ def main() -> None:
         name = "tracked" if tracked else "plain"
         misses = measure(board, flows[:1])
         hits = measure(board, [flows[n % 256] for n in range(FRAMES)])
-        first_us, tables = 1e6 / misses, len(TABLES) + 2
+        first_us = 1e6 / misses
+        tables = len(TABLES) + 2
         print(f"vswitch {name}: {hits:,.0f} packets/s from the cache; the first packet took {first_us:,.0f} us through {tables} tables")
     connect(board, 10)
     print(f"vswitch tracked: {connect(board, CONNECTIONS):,.0f} new TCP connections/s")

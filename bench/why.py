@@ -52,7 +52,8 @@ def scattered(operations: list[Any]) -> list[Any]:
 
 def host(shape: Shape, number: int) -> list[dict[str, Any]]:
     """The operations that a node's ovn-controller would commit: its chassis and its port bindings."""
-    name, config = f"host-{number}", ["map", [["ovn-bridge-mappings", "physnet:br-ex"]]]
+    name = f"host-{number}"
+    config = ["map", [["ovn-bridge-mappings", "physnet:br-ex"]]]
     encap = {"type": "geneve", "ip": f"192.168.{number >> 8}.{number & 255}", "chassis_name": name}
     chassis = {"name": name, "hostname": name, "encaps": ["named-uuid", f"e{number}"], "other_config": config}
     ports = [*(f"pod-{number}-{each}" for each in range(shape.pods)), *(f"{kind}-{number}" for kind in ("jtor", "rtoj", "rtoe", "etor"))]
@@ -113,7 +114,8 @@ def timed(node: Central, command: list[Any], expected: str, repeat: int = REPEAT
     """Print how long a command takes: the median, and separately the first run, in which the daemons build indexes."""
     spent = []
     for _ in range(repeat + 1):
-        cpu, start = cpu_seconds(node), time.perf_counter()
+        cpu = cpu_seconds(node)
+        start = time.perf_counter()
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         spent.append((time.perf_counter() - start, cpu_seconds(node) - cpu))
         assert expected in done.stdout, done
@@ -127,8 +129,10 @@ def open_port(shape: Shape, node: int, pod: int) -> int:
 
 def questions(node: Central, shape: Shape) -> None:
     """Time `pyovn why` on several kinds of question, and upstream's ovn-trace on one packet."""
-    last, why = shape.nodes - 1, [OURS / "pyovn", "why"]
-    ends, port = ["pod-0-1", f"pod-{last}-2"], open_port(shape, last, 2)
+    last = shape.nodes - 1
+    why = [OURS / "pyovn", "why"]
+    ends = ["pod-0-1", f"pod-{last}-2"]
+    port = open_port(shape, last, 2)
     timed(node, [*why, *ends, f"tcp/{port}"], "yes: ")
     timed(node, [*why, "--no-preview", *ends, "tcp/22"], "no: ACL")
     timed(node, [*why, "--no-preview", *ends], "passes: ")
@@ -149,7 +153,9 @@ def watching(node: Central, shape: Shape) -> None:
     nodes = [(each % shape.nodes, (each * 7 + 1) % shape.nodes) for each in range(100)]
     lines = [f"must pod-{one}-1 pod-{other}-2 tcp/{open_port(shape, other, 2)}\n" for one, other in nodes]
     (node.work / "expected").write_text("".join(lines))
-    command, spent, start = [OURS / "pyovn", "check", "--watch", "--json", node.work / "expected"], [], time.perf_counter()
+    command = [OURS / "pyovn", "check", "--watch", "--json", node.work / "expected"]
+    spent = []
+    start = time.perf_counter()
     cpu = cpu_seconds(node)
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watcher:
         try:
@@ -157,7 +163,8 @@ def watching(node: Central, shape: Shape) -> None:
             report([(time.perf_counter() - start, cpu_seconds(node, watcher) - cpu)], f"pyovn check, {len(lines)} lines")
             for turn in range(2 * REPEAT):
                 acl = {"direction": "to-lport", "priority": 2000, "match": "tcp", "action": "drop"}
-                where, acls = [["name", "==", f"node-{nodes[turn // 2][1]}"]], ["set", [] if turn % 2 else [["named-uuid", "acl"]]]
+                where = [["name", "==", f"node-{nodes[turn // 2][1]}"]]
+                acls = ["set", [] if turn % 2 else [["named-uuid", "acl"]]]
                 insertion, start = {"op": "insert", "table": "ACL", "uuid-name": "acl", "row": acl}, time.perf_counter()
                 update = {"op": "update", "table": "Logical_Switch", "where": where, "row": {"acls": acls}}
                 cpu = cpu_seconds(node, watcher)
@@ -183,7 +190,9 @@ def among_tenants(count: int) -> None:
 
 def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None:
     """Write a file in which pods come and go, as members of their policies, and in which one transaction adds a wrong ACL."""
-    world, dice, pods = disk_world(classes_for), random.Random(0), list[tuple[int, int, int]]()
+    world = disk_world(classes_for)
+    dice = random.Random(0)
+    pods = list[tuple[int, int, int]]()
     create_file(world, path, schema_of(nb))
     file = open_file(world, path)
 
@@ -199,7 +208,8 @@ def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None
             free = set(range(shape.pods, 250)) - {each for other, each, _ in pods if other == place}
             pods.append((place, dice.choice(sorted(free)), dice.randrange(shape.policies)))
         place, each, policy = pods[-1] if is_added else pods.pop(dice.randrange(len(pods)))
-        port, how = (uuid(POD, place, each),), "insert" if is_added else "delete"
+        port = (uuid(POD, place, each),)
+        how = "insert" if is_added else "delete"
         operations = [
             *[pod(place, each)] * is_added,
             Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, place)), [Mutation("ports", how, port)]),
@@ -215,11 +225,13 @@ def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None
 
 
 def history(transactions: int) -> None:
-    shape, breaking = Shape(nodes=25, pods=40, services=50, policies=10), transactions // 7
+    shape = Shape(nodes=25, pods=40, services=50, policies=10)
+    breaking = transactions // 7
     with TemporaryDirectory(prefix="bench") as work:
         write_log(f"{work}/nb.db", shape, transactions, breaking)
         command = [OURS / "pyovn", "why", "--history", f"--nb={work}/nb.db", "pod-24-1", "pod-0-2", f"tcp/{open_port(shape, 0, 2)}"]
-        cpu, start = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.perf_counter()
+        cpu = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        start = time.perf_counter()
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         spent = time.perf_counter() - start, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - cpu
     assert "  mistake\n" in done.stdout and "fix:     pyovn undo" in done.stdout, done

@@ -83,7 +83,8 @@ class Ear(logging.Handler):
 @pytest.fixture(autouse=True)
 def ear():
     """Fail any test in which a row or packet is skipped because of an error, unless it uses `left_out`."""
-    handler, log = Ear(), logging.getLogger("failure")
+    handler = Ear()
+    log = logging.getLogger("failure")
     forget_logged()
     log.addHandler(handler)
     yield handler
@@ -93,7 +94,8 @@ def ear():
 @pytest.fixture(autouse=True)
 def own_log():
     """Remove the log handlers that an in-process program has installed, because their streams are closed after the test."""
-    before, level = list(logging.root.handlers), logging.root.level
+    before = list(logging.root.handlers)
+    level = logging.root.level
     yield
     for handler in list(logging.root.handlers):
         if handler not in before and isinstance(handler.formatter, VlogFormatter):
@@ -104,7 +106,9 @@ def own_log():
 @pytest.fixture(autouse=True)
 def own_collector():
     """Restore the garbage collector's settings, which an in-process program may have changed."""
-    thresholds, was_enabled, callbacks = gc.get_threshold(), gc.isenabled(), list(gc.callbacks)
+    thresholds = gc.get_threshold()
+    was_enabled = gc.isenabled()
+    callbacks = list(gc.callbacks)
     yield
     gc.set_threshold(*thresholds)
     (gc.enable if was_enabled else gc.disable)()

@@ -20,10 +20,14 @@ from typing import NamedTuple
 
 from tests.schedule import OF_COMPILED_MODULES
 
-PASSED, FAILED, SKIPPED, NOT_RUN = "passed", "FAILED", "skipped", "not run"
+PASSED = "passed"
+FAILED = "FAILED"
+SKIPPED = "skipped"
+NOT_RUN = "not run"
 COMPILED, SOURCES, OWN_BUILD = "compiled", "sources", "own build"
 """The modules that a suite tests. One with its own build starts from a checkout without compiled modules."""
-ROOT, REFERENCE = "root", "PYOVN_REFERENCE"
+ROOT = "root"
+REFERENCE = "PYOVN_REFERENCE"
 
 _PYTEST_SUMMARY = re.compile(r"^(?:\d+ \w+(?:, )?)+ in [\d.]+s", re.MULTILINE)
 _SKIPPED_TESTS = re.compile(r"^(\d+) tests were skipped, because .*\n +(.*)", re.MULTILINE)
@@ -75,7 +79,8 @@ def all_suites(options, commit):
         yield Suite(f"cloud-{cloud}", ("test-clouds", f"CLOUDS={cloud}"), modules, (ROOT,))
     yield Suite("soak", ("soak",), modules, (ROOT,), os.environ.get("SOAK", ""), uses_reference=True)
     # That suite resumes by itself, so each commit needs its own directory.
-    chosen, directory = os.environ.get("UPSTREAM", ""), shlex.quote(str(options.records / f"upstream-{commit}-{modules}"))
+    chosen = os.environ.get("UPSTREAM", "")
+    directory = shlex.quote(str(options.records / f"upstream-{commit}-{modules}"))
     yield Suite("test-upstream", ("test-upstream", f"UPSTREAM=--results {directory} {chosen}"), modules, ("OVS_TREE", "OVN_TREE"), chosen)
     yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
     yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
@@ -94,7 +99,8 @@ class Records:
 
     def __init__(self, directory):
         directory.mkdir(parents=True, exist_ok=True)
-        self._directory, self._file = directory, directory / "results.jsonl"
+        self._directory = directory
+        self._file = directory / "results.jsonl"
         lines = self._file.read_text().splitlines() if self._file.exists() else []
         self._results = [Result(**json.loads(line)) for line in lines]
 
@@ -160,7 +166,8 @@ def run(suite, commit, log):
         has_succeeded = is_prepared and make(*suite.words)
     outcome, note = outcome_in(log.read_text(errors="replace")) if has_succeeded else (FAILED, f"see {log}")
     if present_commit() != commit:
-        outcome, note = FAILED, f"the checkout has changed during the run; see {log}"
+        outcome = FAILED
+        note = f"the checkout has changed during the run; see {log}"
     return result._replace(outcome=outcome, seconds=round(time.monotonic() - began), note=note)
 
 
@@ -209,8 +216,10 @@ def run_in_turn(suites, commit, records):
 
 
 def main(arguments):
-    options, commit = parse(arguments), present_commit()
-    suites, records = list(all_suites(options, commit)), Records(options.records)
+    options = parse(arguments)
+    commit = present_commit()
+    suites = list(all_suites(options, commit))
+    records = Records(options.records)
     chosen = chosen_from(suites, options.only or ["*"])
     if not options.report:
         run_in_turn([suite for suite in chosen if options.again or not records.has_passed(suite, commit)], commit, records)

@@ -26,13 +26,17 @@ from tests.integration.traffic import Going, during, inside, working
 WARM_S = 0.2
 LIMITED, LOGGED = 7001, 7002
 """The L4 ports of traffic that has a rate limit (too high to take effect) and of traffic that hits a logged ACL."""
-VIP, OUTSIDE = "172.18.0.100", "192.0.2.50"
-MANY, SLOTS, ZONES = 1_000_000, 1_200_000, ",".join(map(str, range(40)))
+VIP = "172.18.0.100"
+OUTSIDE = "192.0.2.50"
+MANY = 1_000_000
+SLOTS = 1_200_000
+ZONES = ",".join(map(str, range(40)))
 
 SWITCH = "ovs-vswitchd"
 SMALL = 64
 PACED = 10_000
-FLOOD, OVERFLOW = 3_000, 30_000
+FLOOD = 3_000
+OVERFLOW = 30_000
 BACK_S = 20.0
 """The seconds within which traffic must resume after ovs-vswitchd is killed and restarted."""
 
@@ -71,7 +75,8 @@ def streaming(way: Way, seconds: float, streams: int, port: int = 0) -> Iterator
 
         def measure() -> tuple[float, float]:
             traffic.drain(far, during(WARM_S))
-            began, worked = time.monotonic(), busy_s()
+            began = time.monotonic()
+            worked = busy_s()
             gigabits = traffic.drain(far, during(seconds)) * 8 / 1e9
             return gigabits / (time.monotonic() - began), (busy_s() - worked) / max(gigabits, 1e-9)
 
@@ -100,7 +105,8 @@ def udp(way: Way, seconds: float, port: int = 0) -> Found:
     """Thousands of small datagrams received per second under overload, and the CPU µs per datagram of the first host's ovs-vswitchd."""
     with traffic.datagrams(*way.ends, port) as (near, far), working(partial(traffic.shoot, near, SMALL)):
         traffic.catch(far, during(WARM_S))
-        began, worked = time.monotonic(), switch_s(way.network)
+        began = time.monotonic()
+        worked = switch_s(way.network)
         count = traffic.catch(far, during(seconds))
         found = {"udp": count / (time.monotonic() - began) / 1000}
         return found | ({"switch": (switch_s(way.network) - worked) / count * 1e6} if worked else {})
@@ -132,7 +138,8 @@ def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable
     """A measurement of new TCP connections or UDP queries per second. If `name` ends in `beside`, a TCP stream runs meanwhile."""
 
     def measure(way: Way, seconds: float) -> Found:
-        network, forget = way.network, partial(forget_connections, way.network)
+        network = way.network
+        forget = partial(forget_connections, way.network)
         with contextlib.ExitStack() as stack:
             stack.enter_context(exchanges.serving(network.namespace("vm5" if target == OUTSIDE else way.machine)))
             if name.endswith("beside"):
@@ -149,7 +156,8 @@ def observed(way: Way, seconds: float) -> Found:
 
     The baseline is the mean of a run before and a run after, because the machine's speed drifts.
     """
-    network, connect = way.network, short("connect", "tcp")
+    network = way.network
+    connect = short("connect", "tcp")
 
     def measure() -> Found:
         return {"observed-tcp": bulk(way, seconds, 1)[0], "observed-connect": connect(way, seconds)["connect"]}
@@ -167,7 +175,8 @@ def observed(way: Way, seconds: float) -> Found:
 
 def million(way: Way, seconds: float) -> Found:
     """With a million conntrack entries: the query rate relative to an empty table, kernel memory per entry, and the daemon's CPU share."""
-    network, (client, _, address) = way.network, way.ends
+    network = way.network
+    client, _, address = way.ends
     network.run(f"on hv1 ovs-appctl dpctl/ct-set-maxconns {SLOTS}")
     empty = short("query", "udp")(way, seconds / 2)["query"]
     forget_connections(network)
@@ -178,7 +187,8 @@ def million(way: Way, seconds: float) -> Found:
                 sender.sendto(struct.pack(">4H", source, target, 8, 0), (address, 0))
             time.sleep(1)
     assert sum(map(int, re.findall(r"count=(\d+)", network.run(f"on hv1 ovs-appctl dpctl/ct-get-limits zone={ZONES}")))) > 0.99 * MANY
-    began, worked = time.monotonic(), switch_s(network)
+    began = time.monotonic()
+    worked = switch_s(network)
     time.sleep(3 * seconds)
     share = 100 * (switch_s(network) - worked) / (time.monotonic() - began)
     with exchanges.serving(network.namespace(way.machine)):
@@ -194,7 +204,8 @@ def overflow(address: str, going: Going, *, count: int = 0) -> None:
     `OVERFLOW` per second.
     """
     ports = itertools.cycle(itertools.product(range(9000 + 20 * bool(count), 9020 + 20 * bool(count)), range(10_000, 60_000)))
-    began, sent = time.monotonic(), 0
+    began = time.monotonic()
+    sent = 0
     with socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
         while going() and not 0 < count <= sent:
             for target, source in itertools.islice(ports, 100):
@@ -205,7 +216,8 @@ def overflow(address: str, going: Going, *, count: int = 0) -> None:
 
 def full(way: Way, seconds: float) -> Found:
     """New TCP connections per second, while another VM keeps the conntrack table full."""
-    network, (client, _, address) = way.network, way.ends
+    network = way.network
+    client, _, address = way.ends
     limit = Path("/proc/sys/net/netfilter/nf_conntrack_max").read_text()
     table = int(network.run("on hv1 ovs-appctl dpctl/ct-get-maxconns") if has_switch(network) else limit)
     if table > MANY:

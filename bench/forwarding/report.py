@@ -72,7 +72,8 @@ class Target:
         """Text that says whether the target is met, or None if the `beside` implementation was not measured."""
         sign, wanted = ("≥", self.min_value) if self.min_value is not None else ("≤", self.max_value)
         if self.beside is None:
-            reached, text = value, f"wanted {sign} {wanted:g}"
+            reached = value
+            text = f"wanted {sign} {wanted:g}"
         elif others.get(self.beside):
             reached = value / others[self.beside]
             text = f"{reached:.2g} × {self.beside}, wanted {sign} {wanted:g}"

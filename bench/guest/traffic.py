@@ -17,7 +17,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 ADDRESSES = {"vm1": "10.0.1.11", "vm2": "10.0.2.12", "vm3": "10.0.2.13"}
-VIP, ROUNDS, ROUND_S = "10.96.0.1", 3, 0.3
+VIP = "10.96.0.1"
+ROUNDS = 3
+ROUND_S = 0.3
 REFERENCE, FOLDER, *PORTS = sys.argv[1:]
 SWITCHES = {"ours": f"{sys.executable} -m pyovn.programs.ovs_vswitchd", "Open vSwitch": "ovs-vswitchd"}
 _setns = ctypes.CDLL(None).setns
@@ -46,7 +48,8 @@ class Traffic:
     """
 
     def __init__(self) -> None:
-        self.tcp, self.udp = [], []
+        self.tcp = []
+        self.udp = []
         for vm in ("vm2", "vm3"):
             with inside(vm):
                 self.tcp.append(socket.create_server(("", 80)))
@@ -86,7 +89,8 @@ class Traffic:
 
 def cost(exchange: Callable[[], None], seconds: float) -> float:
     """The mean number of instructions per exchange, over `seconds` of guest time."""
-    began, count = time.monotonic(), 0
+    began = time.monotonic()
+    count = 0
     while not count or time.monotonic() - began < seconds:
         exchange()
         count += 1
@@ -97,7 +101,8 @@ def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
     """The instructions per exchange for two kinds of exchange while `pyovn observe` runs. The guest has no ovn-controller, so the
     result omits ovn-controller's work.
     """
-    command, env = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"], {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
+    command = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"]
+    env = {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
     with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer, inside("vm1"):
         observer.stderr.readline()
         found = {}

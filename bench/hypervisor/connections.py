@@ -13,9 +13,14 @@ from struct import pack, unpack
 from hypervisor.network import TENANTS, is_remote, segment_to_vm, vm_commands
 from hypervisor.site import Site
 
-SYN, ACK, FIN = 2, 16, 1
-SO_TIMESTAMPNS, ETH_P_ALL = 35, 3
-PERIOD_S, PAUSE_S, HANDSHAKES = 30, 60, 25
+SYN = 2
+ACK = 16
+FIN = 1
+SO_TIMESTAMPNS = 35
+ETH_P_ALL = 3
+PERIOD_S = 30
+PAUSE_S = 60
+HANDSHAKES = 25
 IDLE_AFTER_S = 12
 """The default `max-idle`, and time for the revalidator to notice it."""
 Pair = tuple[int, int]
@@ -26,7 +31,9 @@ class Caller:
     """Opens and closes connections between VMs, one segment at a time."""
 
     def __init__(self, site: Site) -> None:
-        self._site, self._keys, self._port = site, site.tunnel_keys(), 0
+        self._site = site
+        self._keys = site.tunnel_keys()
+        self._port = 0
         self._listener = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
         self._listener.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         self._listener.settimeout(30)
@@ -82,7 +89,8 @@ def repeated_connections(site: Site, vms: int, count: int) -> dict[str, float]:
     print(f"waiting for {PAUSE_S} s, and then repeating the connections for {PERIOD_S} s", file=sys.stderr, flush=True)
     time.sleep(PAUSE_S)
     # One period gives both figures: with its defaults, neither switch tells a pause of `PERIOD_S` from one of `PAUSE_S`.
-    misses, began = site.misses(), site.cpu_s()
+    misses = site.misses()
+    began = site.cpu_s()
     caller.connect_all(pairs, PERIOD_S)
     figures[f"connections every {PERIOD_S} s: CPU, s a minute"] = (site.cpu_s() - began) * 60 / PERIOD_S
     return figures | {"misses when they repeat after a minute": site.misses() - misses}
@@ -90,7 +98,8 @@ def repeated_connections(site: Site, vms: int, count: int) -> dict[str, float]:
 
 def _first_handshake_s(site: Site, caller: Caller) -> float:
     """The shortest delay of a routed handshake between two local VMs without megaflows, minus that with them."""
-    first, later = [], []
+    first = []
+    later = []
     for _ in range(HANDSHAKES):
         site.purge()
         first.append(caller.connect(0, 3 * TENANTS))

@@ -91,7 +91,8 @@ def network_commands(vms: int, gateways: list[str]) -> Iterator[str]:
 
 
 def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
-    router, uplink = f"router{tenant}", f"uplink{tenant}"
+    router = f"router{tenant}"
+    uplink = f"uplink{tenant}"
     yield from (
         f"lr-add {router}",
         f"lrp-add {router} {uplink} {_gateway_mac(tenant)} 198.18.0.{10 + tenant}/16 2001:db8::{10 + tenant}/64",
@@ -102,7 +103,8 @@ def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
     for everything, hop in (("0.0.0.0/0", "198.18.0.1"), ("::/0", "2001:db8::1")):
         yield from (f"lr-route-add {router} {everything} {hop}", f"static-mac-binding-add {uplink} {hop} {OUTSIDE}")
     for network in (0, 1):
-        name, (mac, ipv4, ipv6) = f"net{tenant}-{network}", _addresses(tenant, network, 1)
+        name = f"net{tenant}-{network}"
+        mac, ipv4, ipv6 = _addresses(tenant, network, 1)
         yield from (f"ls-add {name}", f"lrp-add {router} to-{name} {mac} {ipv4}/24 {ipv6}/64")
         yield f"lsp-add-router-port {name} from-{name} to-{name}"
 
@@ -114,7 +116,8 @@ def between_vms(vms: int, port: int, keys: TunnelKeys) -> Packets:
     packets = []
     for vm in range(vms):
         tenant, network, _ = _place(vm)
-        own, router = _addresses(*_place(vm)), _addresses(tenant, network, 1)[0]
+        own = _addresses(*_place(vm))
+        router = _addresses(tenant, network, 1)[0]
         if not is_remote(vm):
             packets.append((f"vm{vm}", datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
         for peer in range(tenant, vms, TENANTS):
@@ -130,8 +133,10 @@ def segment_to_vm(vm: int, peer: int, header: tuple[int, int, int, int, int], ke
 
 def _to_vm(vm: int, peer: int, family: int, frame: Callable[[str, str, tuple[str, str]], bytes], keys: TunnelKeys) -> tuple[str, bytes]:
     """`frame` makes a frame from its source and destination MAC addresses and its IP addresses."""
-    (tenant, network, _), peer_network = _place(vm), _place(peer)[1]
-    own, other = _addresses(*_place(vm)), _addresses(*_place(peer))
+    tenant, network, _ = _place(vm)
+    peer_network = _place(peer)[1]
+    own = _addresses(*_place(vm))
+    other = _addresses(*_place(peer))
     ends = own[family], other[family]
     if not is_remote(vm):
         return f"vm{vm}", frame(own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends)
@@ -150,11 +155,14 @@ def from_clients(vms: int, clients: Iterable[int], port: int, keys: TunnelKeys) 
     """For each external client, an IPv4 and an IPv6 request to a VM; then all replies. The clients' addresses are random, like those on
     the internet.
     """
-    requests, replies = [], []
+    requests = []
+    replies = []
     for client in clients:
-        random, vm = Random(client), client % vms
+        random = Random(client)
+        vm = client % vms
         tenant, network, host = _place(vm)
-        (mac, ipv4, ipv6), router = _addresses(tenant, network, host), _addresses(tenant, network, 1)[0]
+        mac, ipv4, ipv6 = _addresses(tenant, network, host)
+        router = _addresses(tenant, network, 1)[0]
         stranger4 = ip_address(random.choice(_FIRST_BYTES) << 24 | random.getrandbits(24))
         stranger6 = ip_address(random.randrange(0x2400, 0x2C10) << 112 | random.getrandbits(112))
         for stranger, public, own in ((str(stranger4), _floating_ip(vm), ipv4), (str(stranger6), ipv6, ipv6)):
@@ -173,7 +181,8 @@ _FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198
 
 def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int], payload: bytes = bytes(18)) -> bytes:
     """An Ethernet frame with a UDP datagram over IPv4 or IPv6."""
-    macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
+    macs = bytes.fromhex((target_mac + source_mac).replace(":", ""))
+    addresses = b"".join(ip_address(end).packed for end in ends)
     udp = pack(">4H", *ports, 8 + len(payload), 0) + payload
     udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]
     if len(addresses) > 8:
@@ -182,7 +191,8 @@ def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tup
 
 
 def _segment(source_mac: str, target_mac: str, ends: tuple[str, str], header: tuple[int, int, int, int, int]) -> bytes:
-    macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
+    macs = bytes.fromhex((target_mac + source_mac).replace(":", ""))
+    addresses = b"".join(ip_address(end).packed for end in ends)
     tcp = pack(">HHIIBBHHH", *header[:4], 0x50, header[4], 60000, 0, 0)
     tcp = tcp[:16] + pack(">H", checksum(addresses + pack(">HH", 6, len(tcp)) + tcp)) + tcp[18:]
     return _ipv4_frame(macs, addresses, 6, tcp)

@@ -30,7 +30,9 @@ class Site:
     """A central node, the measured host, and its standby gateways."""
 
     def __init__(self, work: Path, programs: Path, stack: ExitStack, *, is_dummy: bool) -> None:
-        self._programs, self._is_dummy, self._stack = programs, is_dummy, stack
+        self._programs = programs
+        self._is_dummy = is_dummy
+        self._stack = stack
         self.is_ours = programs == OURS
         self._is_userspace = not is_dummy and not self.is_ours and not Path("/sys/module/openvswitch").exists()
         """Whether the switch is Open vSwitch with its userspace datapath on real devices."""
@@ -89,7 +91,8 @@ class Site:
 
     def _connect_remote_host(self) -> None:
         """Add the port `under`, behind which the remote end of the tunnel seems to be."""
-        (mac, address), (remote_mac, remote) = LOCAL_END, REMOTE_END
+        mac, address = LOCAL_END
+        remote_mac, remote = REMOTE_END
         if self._is_userspace:
             self.add_bridge(self.host, "br-phys")
         if self._is_dummy or self._is_userspace:

@@ -64,7 +64,8 @@ def duplicate_fault(address: str, kept: Holder, other: Holder) -> Evidence | Non
     if not (kept.is_enabled or other.is_enabled) or (is_ip and (_is_parent(kept, other) or _is_parent(other, kept))):
         return None
     entry = joined(" ", [other.mac if is_ip else Blank("MAC"), *(ip for ip in other.ips if ip != address)])
-    column, fix = Row("Logical_Switch_Port", other.name, "addresses"), nbctl("lsp-set-addresses", other.name, entry)
+    column = Row("Logical_Switch_Port", other.name, "addresses")
+    fix = nbctl("lsp-set-addresses", other.name, entry)
     return evidence_of(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
 
 

@@ -62,9 +62,11 @@ def unanswerable(source: str, own: Collection[str], routers: Sequence[IPv4Interf
 
 
 def _mapping_fix(backend: Backend) -> Fix:
-    key, source = backend.address, _free_address(backend)
+    key = backend.address
+    source = _free_address(backend)
     if ":" in key:
-        key, source = f"[{key}]", "[" + source + "]"
+        key = f"[{key}]"
+        source = "[" + source + "]"
     mapping = joined(":", [backend.port or Blank("PORT"), source])
     return nbctl("set", "Load_Balancer", backend.record, f"ip_port_mappings:{atom(key)}=" + atom(mapping))
 

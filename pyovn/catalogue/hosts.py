@@ -53,7 +53,8 @@ def hosts_of(rows: Iterable[sb.Chassis], encaps: Iterable[sb.Encap]) -> list[Hos
     hosts = []
     for row in rows:
         own = [by_uuid[uuid] for uuid in row.encaps if uuid in by_uuid]
-        ips, types = frozenset(encap.ip for encap in own), frozenset(encap.type for encap in own)
+        ips = frozenset(encap.ip for encap in own)
+        types = frozenset(encap.type for encap in own)
         hosts.append(Host(row.uuid, row.name, row.hostname, row.other_config, row.transport_zones, ips, types))
     return hosts
 
@@ -85,7 +86,8 @@ def unmapped(
     """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each. `unused` are the networks
     that the host maps, but that no localnet port names. `stated` is the network that the switch's subnet is known to be on.
     """
-    mapped, column = host.mappings, host.column("other_config")
+    mapped = host.mappings
+    column = host.column("other_config")
     if not localnets or not mapped.keys().isdisjoint(localnets):
         return None
     if "" in localnets:

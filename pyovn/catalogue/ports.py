@@ -20,7 +20,8 @@ from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
-TABLE, REQUESTED = "Logical_Switch_Port", SwitchPortOptions.requested_chassis
+TABLE = "Logical_Switch_Port"
+REQUESTED = SwitchPortOptions.requested_chassis
 
 
 class Port(NamedTuple):
@@ -58,13 +59,16 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     wanted = REQUESTED(port.options)
     if not wanted or (host and is_registered(wanted.split(","), [host])):
         return None
-    fix, place = nbctl("remove", TABLE, port.name, "options", REQUESTED), "another one"
+    fix = nbctl("remove", TABLE, port.name, "options", REQUESTED)
+    place = "another one"
     holders = [each for each in hosts if each.uuid == port.holder]
     if host and not parent and is_registered(wanted.split(","), holders):
-        fix, place = migration_fix(port.name, wanted, host.name), f"{host.title} too"
+        fix = migration_fix(port.name, wanted, host.name)
+        place = f"{host.title} too"
     elif host:
         need = Rebind(port.name, host.title) if is_registered([wanted], hosts) else None
-        fix, place = request_fix(port.name, host.name).but(need=need), host.title
+        fix = request_fix(port.name, host.name).but(need=need)
+        place = host.title
     predicate = f"may only be on host {wanted}, but its {f'parent {parent}' if parent else 'interface'} is on {place}"
     return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
 
@@ -156,7 +160,8 @@ def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence |
 
 def without_remote_host(port: Port) -> Evidence:
     """The fault of an unbound port of type remote."""
-    reason, fix = "it has no requested-chassis, and ovn-ic has given it no gateway", request_fix(port.name, Blank("HOST"))
+    reason = "it has no requested-chassis, and ovn-ic has given it no gateway"
+    fix = request_fix(port.name, Blank("HOST"))
     if name := REQUESTED(port.options):
         words = "--may-exist", "chassis-add", name, "geneve", Blank("IP"), "--", "set", "Chassis", name, "other_config:is-remote=true"
         reason = f"the southbound database has no remote chassis {name}"
@@ -194,7 +199,8 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
     allowed = {parse_mac(word) for entry in security for word in entry.split()}
     if mac in listed or (mac in allowed and not _has_same_ips(addresses, security, mac)):
         return None
-    old, new = format_mac(listed[0]), format_mac(mac)
+    old = format_mac(listed[0])
+    new = format_mac(mac)
     also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
     fix = nbctl("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
     fault = port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)

@@ -47,7 +47,8 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Ev
         fix = setting_fix(odd.title, HostIds.ovn_encap_type, ",".join(types))
     elif kind is Kind.TRANSPORT_ZONE:
         zones = " and ".join(f"{host.title} is in {'/'.join(host.transport_zones) or 'none'}" for host in (near, far))
-        reason, column = f"they have no transport zone in common ({zones})", "transport_zones"
+        reason = f"they have no transport zone in common ({zones})"
+        column = "transport_zones"
         fix = setting_fix(odd.title, HostIds.ovn_transport_zones, ",".join(usual.transport_zones))
     else:
         addresses = " and ".join(f"{host.title} has {', '.join(sorted(host.ips))}" for host in (near, far))
@@ -102,5 +103,6 @@ def tunnel_overhead(kind: str, endpoint: str) -> int:
 
 def small_mtu(path: str, device: str, mtu: int, overhead: int = 0) -> tuple[str, str, str]:
     """The sentence, the evidence and the advice if the MTU of a device on a path is too small for the VMs."""
-    fits, added = mtu - overhead, f"the tunnel adds {overhead} bytes, and " if overhead else ""
+    fits = mtu - overhead
+    added = f"the tunnel adds {overhead} bytes, and " if overhead else ""
     return f"packets above {fits} bytes do not fit through {path}", f"{added}{device} has the MTU {mtu}", f"set the MTU {fits} in the VMs"

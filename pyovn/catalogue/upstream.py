@@ -12,7 +12,8 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, GlobalOptions
 from pyovn.schemas.sb_settings import ChassisConfig
 
-CONTROLLER, NORTHD = "ovn-controller", "ovn-northd"
+CONTROLLER = "ovn-controller"
+NORTHD = "ovn-northd"
 
 
 class Difference(Enum):
@@ -38,7 +39,8 @@ class Difference(Enum):
     )  # fmt: skip
 
     def __init__(self, program: str, behavior: str, *own_flows: tuple[str, int]) -> None:
-        self.sentence, self.own_flows = f"upstream's {program} {behavior}", own_flows
+        self.sentence = f"upstream's {program} {behavior}"
+        self.own_flows = own_flows
 
 
 def runs_upstream(chassis: Host | sb.Chassis) -> bool:

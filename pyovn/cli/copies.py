@@ -40,7 +40,8 @@ class ReadOnlyClient:
     """A `Client` of a database in this process; `name` is its file. `add_flows` is called before logical flows are selected."""
 
     def __init__(self, database: Database, name: str, add_flows: Callable[[], None] | None = None) -> None:
-        self._database, self._name = database, name
+        self._database = database
+        self._name = name
         self._add_flows = add_flows
 
     def call(self, method: str, params: list[Any], /) -> Any:
@@ -100,7 +101,8 @@ def _empty(module: ModuleType) -> Database:
 
 def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
     """A database in memory with these rows. Rows of another release need not meet the constraints of this one."""
-    database, rows = _empty(module), list(rows)
+    database = _empty(module)
+    rows = list(rows)
     try:
         database.apply((database.tables[row.table.__table__], row.uuid, row.new) for row in rows)
     except OvsdbError:

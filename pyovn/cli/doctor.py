@@ -47,8 +47,11 @@ OPTIONS = (
     Option("help", short="h"),
     *(Option(name, "required", short=short) for name, short in _WITH_VALUES.items()),
 )
-HEALTHY, FAULTY, INCOMPLETE = 0, 1, 2
-TIMEOUT_S, MAX_TIMEOUT_S = 2, 3600
+HEALTHY = 0
+FAULTY = 1
+INCOMPLETE = 2
+TIMEOUT_S = 2
+MAX_TIMEOUT_S = 3600
 
 
 def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO) -> int:

@@ -41,7 +41,8 @@ def next_option(
 
 def _short_option(known: Known, argv: list[str], at: int, short: Mapping[str, str]) -> tuple[str, str | bool, int]:
     """Parse a short option: -tSECS or -t SECS. Flags may be combined (-hV)."""
-    letter, rest = argv[at][1], argv[at][2:]
+    letter = argv[at][1]
+    rest = argv[at][2:]
     name = short.get(letter, "")
     if name not in known:
         raise WrongOption("unknown", letter, "")
@@ -109,7 +110,10 @@ def getopt(
     known: Known, short: Mapping[str, str], arguments: Sequence[str], *, stop_at_operand: bool = False
 ) -> tuple[list[tuple[str, str]], list[str]]:
     """Parse a command line into (option, value) pairs in order, and operands. Flags have the value "". Options may follow operands."""
-    argv, at, given, operands = list(arguments), 0, [], []
+    argv = list(arguments)
+    at = 0
+    given = []
+    operands = []
     while at < len(argv) and argv[at] != "--":
         if argv[at].startswith("-") and argv[at] != "-":
             name, value, at = next_option(known, argv, at, short)

@@ -128,7 +128,8 @@ def _given(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
 
 def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
     """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the commands."""
-    known, (given, operands) = _known(), _given(words)
+    known = _known()
+    given, operands = _given(words)
     require_one_pair([name for name, _ in given])
     given = [("db" if name == "nb" else name, value) for name, value in given]
     options = [f"--{name}={value}" if value or known[name] else f"--{name}" for name, value in given if name != "sb"]
@@ -139,5 +140,6 @@ def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
 def _named(name: str) -> Program:
     """`ovn-nbctl` under another name, and without its daemon mode."""
     program = copy(PROGRAM)
-    program.name, program.daemon_variable = name, ""
+    program.name = name
+    program.daemon_variable = ""
     return program

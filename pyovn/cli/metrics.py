@@ -8,7 +8,8 @@ from pyovn.cli.options import Option
 from pyovn.diagnostics.doctor.node import TLS_OPTIONS
 
 NAME = "pyovn metrics"
-PORT, LOOPBACK = "8643", "127.0.0.1"
+PORT = "8643"
+LOOPBACK = "127.0.0.1"
 USAGE = f"""\
 usage: {NAME} [OPTIONS]
 

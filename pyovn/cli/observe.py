@@ -75,12 +75,16 @@ class Observation:
             self._selection = Selection(senders, receivers, rest)
         except (OptionError, BadTraffic) as error:
             raise CommandError(str(error), WRONG) from None
-        self._around, self._has_begun, self._has_agent, self._has_switch = around, False, True, True
+        self._around = around
+        self._has_begun = False
+        self._has_agent = True
+        self._has_switch = True
         self._connections: dict[tuple[object, ...], float] = {}
 
     def poll(self) -> None:
         """Print the events since the last call."""
-        around, as_json = self._around, "json" in self.options
+        around = self._around
+        as_json = "json" in self.options
         names = [] if self._has_begun else [*self._selection.names()]
         if names and (unknown := self._describe([], names).unknown):
             raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; use an IP address instead", WRONG)
@@ -127,7 +131,8 @@ class Observation:
         if packet.fate != "new":
             return False
         key = packet.in_port, packet.out_port, packet.src, packet.dst, packet.protocol, packet.src_port, packet.dst_port, packet.icmp_id
-        is_known, self._connections[key] = key in self._connections, packet.time
+        is_known = key in self._connections
+        self._connections[key] = packet.time
         return is_known
 
     def _describe(self, packets: list[Sampled], names: list[str]) -> DescribeReply:

@@ -45,7 +45,8 @@ def cluster_log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> It
         yield from (f" {label}: {show(record[member])}" for member, (label, show) in RAFT_MEMBERS.items() if member in record)
         new_schema, transaction = record.get("prev_data") or record.get("data") or (None, None)
         if new_schema is not None:
-            schema, names = schema_from_json(new_schema), names if transaction is None else {}
+            schema = schema_from_json(new_schema)
+            names = names if transaction is None else {}
             yield f' {"schema" if number else "prev_schema"}: "{schema.name}", version="{schema.version}", cksum="{schema.cksum}"'
         if transaction:
             yield f"{_date(transaction)}{_comment(transaction)}"
@@ -101,7 +102,8 @@ def _tables(schema: DatabaseSchema, record: Mapping[str, Any], names: Names, mor
 
 def _row_title(names: dict[str, str], uuid: str, columns: Any, is_diff: bool) -> str:
     """`insert row NAME (UUID)`, or `row NAME (UUID)` for an existing row, with its name before the change."""
-    short, old = uuid[:8], names.get(uuid)
+    short = uuid[:8]
+    old = names.get(uuid)
     if columns is None:
         names.pop(uuid, None)
     elif type(columns.get("name")) is str:

@@ -43,7 +43,8 @@ from pyovn.ovsdb.storage.record import snapshot
 
 log = logging.getLogger("ovsdb_tool")
 
-MIN_ELECTION_MS, MAX_ELECTION_MS = 100, 600_000
+MIN_ELECTION_MS = 100
+MAX_ELECTION_MS = 600_000
 
 PROGRAM = "ovsdb-tool"
 RELEASE = "3.7.0"
@@ -377,7 +378,8 @@ def _answer(database: Database, request: Any, role: str) -> str:
         return compact_json(syntax_error(request, "array expected").to_json())
     if not request or request[0] != database.schema.name:
         return compact_json(syntax_error(request, "database name expected as first parameter").to_json())
-    operations, actor = request[1:], Actor(role=role)
+    operations = request[1:]
+    actor = Actor(role=role)
 
     def parse(transaction: Transaction, given: Any, position: int) -> Operation:
         operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, len(operations)))

@@ -34,7 +34,8 @@ def change_lines(changes: Sequence[Change]) -> Iterator[str]:
 
 
 def _columns(change: Change) -> Iterator[str]:
-    columns, defaults = table_schema(change.table).columns, defaults_of(change.table)
+    columns = table_schema(change.table).columns
+    defaults = defaults_of(change.table)
     for name in changed_columns(change):
         kind = columns[name].type
         if change.old is None or change.new is None:
@@ -42,7 +43,8 @@ def _columns(change: Change) -> Iterator[str]:
             if name != "name" and value != defaults[name]:
                 yield f"{name}={format_text(kind, value)}"
             continue
-        old, new = getattr(change.old, name), getattr(change.new, name)
+        old = getattr(change.old, name)
+        new = getattr(change.new, name)
         if kind.max == 1 and not kind.is_map:
             yield f"{name}={format_text(kind, new)} (was {format_text(kind, old)})"
             continue

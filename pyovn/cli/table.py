@@ -40,7 +40,9 @@ class Style:
 
     def set_bare(self) -> None:
         """Apply --bare."""
-        self.format, self.data, self.headings = "list", "bare", False
+        self.format = "list"
+        self.data = "bare"
+        self.headings = False
 
 
 class Cell:

@@ -11,7 +11,8 @@ _OPTIONS = ("--private-key", "--certificate", "--ca-cert", "-p", "-c", "-C")
 
 def tls_words(env: Mapping[str, str]) -> list[str]:
     """The options of the variable that name the key, the certificate and the CA certificate, with their values."""
-    words, found = iter(env.get("OVN_NBCTL_OPTIONS", "").split()), list[str]()
+    words = iter(env.get("OVN_NBCTL_OPTIONS", "").split())
+    found = list[str]()
     for word in words:
         if word in _OPTIONS:
             found += word, next(words, "")

@@ -153,7 +153,8 @@ def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Seque
     """Describe each name or address that the undo would restore, but that another row has taken in the meantime."""
     restored = {change.uuid for commit in chosen for change in commit.changes}
     for change in changes:
-        regained, rows = _identifiers(change.new) - _identifiers(change.old), copy.tables[change.table.__table__].rows
+        regained = _identifiers(change.new) - _identifiers(change.old)
+        rows = copy.tables[change.table.__table__].rows
         candidates: Iterable[str] = rows if regained else ()
         if regained and change.table.__table__ not in NAMED:
             ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())

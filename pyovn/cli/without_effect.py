@@ -30,7 +30,8 @@ class NoEffect(NamedTuple):
 
 COMPILERS = ("ovn-northd", "ovn-central")
 SERVERS = ("ovsdb-server", "ovn-central")
-AGENT, SWITCH = ("ovn-controller",), ("ovs-vswitchd",)
+AGENT = ("ovn-controller",)
+SWITCH = ("ovs-vswitchd",)
 DAEMONS = (*COMPILERS, *AGENT, *SWITCH, "ovn-ic", "ovn-controller-vtep", "ovsdb-server", "ovs-monitor-ipsec")
 CTL = ("ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl", "ovn-ic-sbctl", "ovs-vsctl", "vtep-ctl")
 APPCTL = ("ovs-appctl", "ovn-appctl")
@@ -128,7 +129,8 @@ def offer_without_effect(commands: Commands, program: str) -> None:
     for usage, reason in usages(program):
         name, *arguments = usage.split()
         if not name.startswith("--"):
-            shown, required = " ".join((*arguments, "(no effect)")), sum(not argument.startswith("[") for argument in arguments)
+            shown = " ".join((*arguments, "(no effect)"))
+            required = sum(not argument.startswith("[") for argument in arguments)
             commands.register(name, partial(_nothing, name, reason), usage=shown, min_args=required, max_args=len(arguments))
 
 

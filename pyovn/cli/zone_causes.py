@@ -22,12 +22,14 @@ def with_disagreements(answer: Answer, found: Iterable[Disagreement], next_hop: 
     for each in found:
         if each.home is None or all(hop.zone != each.zone for hop in hops):
             continue
-        port, sentence = each.home.port.logical_port, f"in zone {each.zone}, {each.table} {each.row}: {each.fact}"
+        port = each.home.port.logical_port
+        sentence = f"in zone {each.zone}, {each.table} {each.row}: {each.fact}"
         is_next_hop = each.zone == answer.zone and next_hop in map(str, addresses_in(each.home.entries))
         if is_next_hop or (port in passed and answer.row is None):
             advice = f"the program that copies {port} into zone {each.zone}, such as ovnkube or ovn-ic, must correct this; is it running?"
             answer = replace(answer, notes=(f"as a result, {answer.sentence}", *answer.notes), remedy=(), owner=(), advice=(advice,))
-            answer, next_hop = replace(answer, sentence=sentence, row=Row(each.table, each.row, each.column), zone=each.zone), ""
+            answer = replace(answer, sentence=sentence, row=Row(each.table, each.row, each.column), zone=each.zone)
+            next_hop = ""
         elif port in passed:
             answer = replace(answer, notes=(*answer.notes, sentence))
     return answer

@@ -65,8 +65,11 @@ def _of_zone(rows: ZoneRows, notes: list[str], *, is_json: bool) -> list[Finding
 
 def problems_of_zones(call: QuestionRun) -> int:
     """Examine one zone after the other, and keep only the rows that are compared between them. Returns the exit status."""
-    zones, is_json = call.zones(), "json" in call.options
-    found, compared, notes = list[Finding](), list[ZoneRows](), list[str]()
+    zones = call.zones()
+    is_json = "json" in call.options
+    found = list[Finding]()
+    compared = list[ZoneRows]()
+    notes = list[str]()
     several = len(zones.catalog.zones) > 1
     kept = ComparedRows()
     for number, zone in enumerate(zones.catalog.zones, 1):

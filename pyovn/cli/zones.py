@@ -50,7 +50,8 @@ class ZoneNetwork(ReadNetwork):
     """The network of some zones. `joined` is None if only one zone was given, whose rows are then unchanged."""
 
     def __init__(self, zones: Sequence[ZoneRows], *, is_joined: bool, on_hosts: bool, outside: Outside) -> None:
-        self.zones, self.on_hosts = zones, on_hosts and all(zone.has_hosts for zone in zones)
+        self.zones = zones
+        self.on_hosts = on_hosts and all(zone.has_hosts for zone in zones)
         self.joined = Joined(zones, on_hosts=self.on_hosts) if is_joined else None
         rows = self.joined or zones[0]
         self.stores: tuple[Local, Local] = unchecked(nb, rows.northbound), unchecked(sb, rows.southbound)

@@ -100,7 +100,8 @@ class Controller:
 
     def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
         self.db = Engine()
-        self.sb, self.ovs = Writer("OVNSB", sb_store, OPERATIONS, log), Writer("OVS", ovs_store, OPERATIONS, log)
+        self.sb = Writer("OVNSB", sb_store, OPERATIONS, log)
+        self.ovs = Writer("OVS", ovs_store, OPERATIONS, log)
         self.wall_ms = wall_ms
         self.allocators = Allocators()
         self.switch = Switch(switch, partial(group_mod, self.allocators), partial(meter_mod, self.db, self.allocators))
@@ -172,7 +173,8 @@ class Controller:
 
     def _inputs(self) -> tuple[object, ...]:
         """A value that changes with everything that `_work` reacts to, apart from the time and `nb_cfg`."""
-        switch, interest = self.switch, self.interest
+        switch = self.switch
+        interest = self.interest
         return (
             self.db.revision, switch.events, switch.sent, switch.phase, interest.asked, interest.met, self.ovs.store.connected,
             self.sb.has_failed, self.ovs.has_failed, self.paused, self._leaving, self.progress.delay_s,
@@ -334,7 +336,8 @@ class Controller:
         host_changes = self._take_host_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
-        changes, is_complete = [*self.interest.take_changes(host_changes, self._now), *host_changes], self.interest.is_complete
+        changes = [*self.interest.take_changes(host_changes, self._now), *host_changes]
+        is_complete = self.interest.is_complete
         if len(changes) > CHANGES_A_TURN:
             yield
         self._apply(changes, is_complete=is_complete)
@@ -349,8 +352,10 @@ class Controller:
             if self._bridge:
                 self.switch.abandon()
             self._bridge = name
-        ref, switch_ref = integration_bridge(self.db), open_vswitch(self.db)
-        bridge, switch = ref and self.db.get(vswitch.Bridge, ref), switch_ref and self.db.get(vswitch.OpenvSwitch, switch_ref)
+        ref = integration_bridge(self.db)
+        switch_ref = open_vswitch(self.db)
+        bridge = ref and self.db.get(vswitch.Bridge, ref)
+        switch = switch_ref and self.db.get(vswitch.OpenvSwitch, switch_ref)
         if bridge and bridge.fail_mode != SECURE:
             self._was_open = True
         elif self._was_open and bridge and switch and switch.cur_cfg >= switch.next_cfg:
@@ -422,7 +427,8 @@ class Controller:
 
     def _program(self, now: float) -> None:
         """Send flows to ovs-vswitchd, then record which `nb_cfg` is in effect."""
-        was_busy, wanted = self.switch.is_busy, None
+        was_busy = self.switch.is_busy
+        wanted = None
         if not was_busy:
             self._assign_zones()
         if not chassis_ref(self.db) and not was_busy:
@@ -476,7 +482,8 @@ class Controller:
         """Flush the connections of removed backends, ACLs and next hops with the next update."""
         let_through = self.db.take(LET_THROUGH)
         lost: list[Ended] = [*let_through.lost]
-        backends, obsolete = self.db.take(udp_backends.UDP_BACKENDS), self.switch.take_obsolete()
+        backends = self.db.take(udp_backends.UDP_BACKENDS)
+        obsolete = self.switch.take_obsolete()
         if udp_backends.has_own_conntrack(self.db):
             self.zones.grace.postpone(udp_backends.former_backends(obsolete))
             lost += backends.lost

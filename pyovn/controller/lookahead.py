@@ -28,7 +28,8 @@ from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
-PORTS, GROUPS = sb.PortBinding.__table__, sb.LogicalDPGroup.__table__
+PORTS = sb.PortBinding.__table__
+GROUPS = sb.LogicalDPGroup.__table__
 
 GATEWAY_OPTIONS = (str(PortOptions.chassis_redirect_port), str(PortOptions.l3gateway_chassis))
 """The search does not enter a datapath through a port with one of these options, because other tenants' routers are behind them."""
@@ -55,7 +56,8 @@ class Lookahead:
     """Sends the searches, and adds their results to `db` and removes them again."""
 
     def __init__(self, store: Store, db: Engine) -> None:
-        self._store, self._db = store, db
+        self._store = store
+        self._db = db
         self._received: list[Table] = []
         self._hints: dict[tuple[type[Table], str], Table] = {}
         """The hints that are in the engine, by `_identity`."""
@@ -107,7 +109,9 @@ class Lookahead:
 
     def drop_hints(self) -> bool:
         """Remove all hints; returns whether there were any."""
-        hints, self._hints, self._explored = list(self._hints.values()), {}, set()
+        hints = list(self._hints.values())
+        self._hints = {}
+        self._explored = set()
         self._remove(hints)
         return bool(hints)
 
@@ -121,7 +125,8 @@ def _identity(row: Table) -> tuple[type[Table], str]:
 
 
 def _rows(table: type[Table], encoded: dict[str, dict[str, Any]]) -> Iterable[Table]:
-    defaults, columns = defaults_of(table), table_schema(table).columns
+    defaults = defaults_of(table)
+    columns = table_schema(table).columns
     for uuid, row in encoded.items():
         values = {name: from_json(columns[name].type, row.get(name)) for name in COLUMNS[table]}
         yield make(table, uuid, (defaults | values).values())

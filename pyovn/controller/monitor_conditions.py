@@ -149,8 +149,10 @@ class MonitorConditions:
 
     def take_changes(self, host_changes: list[AnyChange], now: float) -> list[AnyChange]:
         """Given the changes of the host's database, request the missing rows. Returns the changes of rows and facts to pass on."""
-        arrived, is_answered = self._store.take_changes(), self._subscription.take_answer()
-        changes, is_connected = without_sequence_numbers(arrived), self._store.connected
+        arrived = self._store.take_changes()
+        is_answered = self._subscription.take_answer()
+        changes = without_sequence_numbers(arrived)
+        is_connected = self._store.connected
         self.reconnections += self._is_cut_off and is_connected
         self._is_cut_off = self._store.synced and not is_connected
         is_quiet = is_connected and not (changes or host_changes or is_answered or self._subscription.can_ask or (arrived and not self.met))
@@ -232,7 +234,8 @@ class MonitorConditions:
             is_news = True
         if self._everything:
             return is_news
-        needs, local = self._db.take(NEEDS), self._db.take(LOCAL)
+        needs = self._db.take(NEEDS)
+        local = self._db.take(LOCAL)
         self._subscription.note(*needs)
         self._loading.update((datapath, None) for datapath, _ in local.gained)
         for datapath, _ in local.lost:
@@ -247,7 +250,8 @@ class MonitorConditions:
         for clause in [clause for clause, until in self._wide_until.items() if until <= now]:
             del self._wide_until[clause]
             self._subscription.note((), [(NOBODY, clause)])
-        answers, missing = self._subscription.answers, self._subscription.missing
+        answers = self._subscription.answers
+        missing = self._subscription.missing
         kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
         waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
         # Do not count the reply to the outstanding request: the new rows came after that request was sent, so its reply cannot bring
@@ -295,7 +299,8 @@ class MonitorConditions:
         for datapath in self._loading:
             for neighbor in neighbors(self._db, datapath):
                 before.setdefault(neighbor, []).append(datapath)
-        delayed, unvisited = set(), [datapath for datapath in self._loading if datapath in incomplete or datapath in unexplored]
+        delayed = set()
+        unvisited = [datapath for datapath in self._loading if datapath in incomplete or datapath in unexplored]
         while unvisited:
             delayed.add(datapath := unvisited.pop())
             unvisited += before.pop(datapath, ())
@@ -309,7 +314,8 @@ class MonitorConditions:
         """Advance `nb_cfg`. Startup is complete when it gets its first value."""
         if not self._store.synced:
             return
-        newest, queue = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0), self._configurations
+        newest = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0)
+        queue = self._configurations
         if not self._subscription.missing:
             self._nb_cfg = newest
             queue.clear()

@@ -116,7 +116,8 @@ def _including(reason: Reason, table: type[Table], column: str, element: Hashabl
 
 
 def _of_host(db: Engine, _: str) -> Iterator[Need]:
-    name, ours = chassis_name(db), chassis_ref(db)
+    name = chassis_name(db)
+    ours = chassis_ref(db)
     # A mirror port is on the mirrored port's switch but is bound to the host of its target, so every host must see all mirror ports.
     yield _equal(HOST, sb.PortBinding, "type", "mirror")
     yield _equal(HOST, sb.ServiceMonitor, "chassis_name", "")

@@ -75,7 +75,8 @@ def _port_option(port: str, pair: str) -> str:
 
 def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
     """Problems with this host's tunnel settings."""
-    ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
+    ips = listed(setting(db, HostIds.ovn_encap_ip))
+    types = listed(setting(db, HostIds.ovn_encap_type))
     if {HostIds.ovn_encap_ip, HostIds.ovn_encap_type} & set(missing_settings(db)):
         yield Problem("chassis", logging.INFO, "Need to specify an encap type and ip", "ovn-ctl join --encap-ip=ADDRESS")
     for kind in types:
@@ -114,7 +115,8 @@ IDENTITY = ("certificate", "private_key", "ca_cert")
 
 def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
     """Missing settings for IPsec. ovn-controller only marks tunnels; ovs-monitor-ipsec encrypts them."""
-    row, monitor = db.get(vswitch.OpenvSwitch, ref), db.get(IpsecMonitor, IPSEC_MONITOR)
+    row = db.get(vswitch.OpenvSwitch, ref)
+    monitor = db.get(IpsecMonitor, IPSEC_MONITOR)
     if row is None or not is_encrypted(db):
         return
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
@@ -220,7 +222,8 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        own, is_running = chassis_name(db) or "", binding.chassis and binding.chassis == binding.requested_chassis
+        own = chassis_name(db) or ""
+        is_running = binding.chassis and binding.chassis == binding.requested_chassis
         fix = migration_fix(binding.logical_port, asked, own) if asked and is_running else request_fix(binding.logical_port, own)
         yield Problem("binding", logging.INFO, fact, fix, f"port:{name}")
 

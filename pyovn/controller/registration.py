@@ -41,7 +41,8 @@ def _failure(db: Engine) -> str:
         return problem.text
     peers = (db.get(sb.Chassis, ref) for ref in db.every(sb.Chassis) if is_neighbor(db, ref))
     encaps = (db.get(sb.Encap, ref) for peer in peers if peer for ref in peer.encaps)
-    others, own = [encap for encap in encaps if encap and not is_loopback(encap.ip)], encap_ips(db)
+    others = [encap for encap in encaps if encap and not is_loopback(encap.ip)]
+    own = encap_ips(db)
     if not others or not own:
         return ""
     for loopback in filter(is_loopback, own):

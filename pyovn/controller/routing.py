@@ -172,7 +172,8 @@ ANNOUNCED = index((sb.AdvertisedRoute, _announced))
 
 def _part(db: Engine, datapath: str) -> Iterator[tuple[int, Table]]:
     """A router's contribution to a routing table. Two routers may share a table, but only one of them may announce routes there."""
-    speakers, number = SPEAKERS(db, datapath), table_number(db, datapath)
+    speakers = SPEAKERS(db, datapath)
+    number = table_number(db, datapath)
     vrf = next((speaker.vrf for speaker in speakers if speaker.vrf), "") or f"ovnvrf{number}"
     keeps = any(speaker.keeps_vrf for speaker in speakers) and len(vrf) <= MAX_NAME
     if speakers and number not in RESERVED:
@@ -191,7 +192,8 @@ def is_contested(db: Engine, number: int) -> bool:
 def _table(db: Engine, number: int) -> Iterator[Table]:
     parts = PARTS(db, number)
     if parts and not is_contested(db, number):
-        vrf, routes = next((part.vrf for part in parts if part.vrf), ""), next((part.routes for part in parts if part.routes), ())
+        vrf = next((part.vrf for part in parts if part.vrf), "")
+        routes = next((part.routes for part in parts if part.routes), ())
         yield Table(number, vrf, routes)
 
 

@@ -29,7 +29,9 @@ def without_sequence_numbers(changes: list[Change]) -> list[Change]:
 
 
 def _is_only_counting(change: Change) -> bool:
-    old, new, columns = change.old, change.new, changed_columns(change)
+    old = change.old
+    new = change.new
+    columns = changed_columns(change)
     if isinstance(old, vswitch.Bridge) and isinstance(new, vswitch.Bridge) and columns == ("external_ids",):
         return BRIDGE_KEYS.issuperset(dict(old.external_ids.items() ^ new.external_ids.items()))
     return COLUMNS.issuperset(columns)

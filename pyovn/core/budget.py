@@ -41,7 +41,8 @@ class Budget:
 
     def run(self, steps: Iterator[object]) -> bool:
         """Run steps for one share. Returns whether they have ended."""
-        clock, end = self.clock, self.deadline()
+        clock = self.clock
+        end = self.deadline()
         return all(clock() < end for _ in steps)
 
     def some(self, items: Iterable[T]) -> Iterator[T]:

@@ -63,7 +63,8 @@ class FairQueue(Generic[Item]):
     """
 
     def __init__(self, limit: int) -> None:
-        self._limit, self._length = limit, 0
+        self._limit = limit
+        self._length = 0
         self._ports: OrderedDict[Hashable, RoundRobin[Item]] = OrderedDict()
 
     def __len__(self) -> int:

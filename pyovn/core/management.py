@@ -51,7 +51,8 @@ class Later:
 
     def finish(self, problem: str = "") -> None:
         """Mark the command as finished. A non-empty `problem` is its error message."""
-        self.done, self.problem = True, problem
+        self.done = True
+        self.problem = problem
 
 
 class Structured(str):

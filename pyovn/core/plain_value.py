@@ -35,7 +35,8 @@ class ValueKind(type):
             space["__init__"] = Value.__init__
         space["__match_args__"] = space["__struct_fields__"] = inherited + names
         if not options.get("eq", True):
-            space["__eq__"], space["__hash__"] = object.__eq__, object.__hash__
+            space["__eq__"] = object.__eq__
+            space["__hash__"] = object.__hash__
         space["__contents__"] = staticmethod(attrgetter(*inherited, *names) if inherited or names else lambda value: ())
         space["__made__"] = 0
         return super().__new__(kind, name, bases, space)
@@ -111,8 +112,10 @@ class EnumKind(type):
     def __new__(kind, name: str, bases: tuple[type, ...], space: dict[str, Any]) -> EnumKind:
         """Declare an enumeration: each public int, str or tuple attribute in the class body becomes a member."""
         enumeration = super().__new__(kind, name, bases, space)
-        enumeration.__members__, enumeration.by_value = {}, {}
-        members, by_value = enumeration.__members__, enumeration.by_value
+        enumeration.__members__ = {}
+        enumeration.by_value = {}
+        members = enumeration.__members__
+        by_value = enumeration.by_value
         for member_name, value in space.items():
             if member_name[0] != "_" and type(value) in (int, str, tuple):
                 members[member_name] = by_value[value] = by_value.get(value) or enumeration.member(member_name, value)
@@ -124,7 +127,8 @@ class EnumKind(type):
     def member(cls, name: str | None, value: Any) -> Any:
         """Create a member. `name` is None for a combination of flags."""
         made: Any = int.__new__(cls, value) if issubclass(cls, int) else object.__new__(cls)
-        made.name, made.value = name, value
+        made.name = name
+        made.value = value
         return made
 
     def __call__(cls, value: Any) -> Any:

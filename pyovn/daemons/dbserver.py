@@ -69,7 +69,8 @@ class DatabaseServer:
         """With `remembers`, the server keeps recent transactions for clients that reconnect (--keep-history). `trim` returns free
         memory to the system, and is called after bulk work.
         """
-        self.world, self._trim = world, trim
+        self.world = world
+        self._trim = trim
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
         self.server = Server(own, self.world.new_uuid, remembers=remembers)
         self.server.convert = self._convert
@@ -227,7 +228,8 @@ class DatabaseServer:
             self.endpoints.reconnect()
 
     def _new_source(self, name: str, config: DatabaseConfig) -> Source | None:
-        world, remotes = self.world, remotes_of(config.source, self.server.server_id)
+        world = self.world
+        remotes = remotes_of(config.source, self.server.server_id)
         if config.model == RELAY:
             return Relay(self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid))
         return Backup(self.server, name, remotes, config.exclude) if config.backup else None

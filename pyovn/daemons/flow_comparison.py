@@ -19,7 +19,9 @@ class FlowComparer:
     """Runs one comparison at a time. It is a task of the loop, and has a connection to the bridge at `remote()`, only meanwhile."""
 
     def __init__(self, process: DaemonProcess, switch: Switch, remote: Callable[[], str]) -> None:
-        self._process, self._switch, self._remote = process, switch, remote
+        self._process = process
+        self._switch = switch
+        self._remote = remote
         self._comparison: Comparison | None = None
         self._deadline = 0.0
 

@@ -38,7 +38,8 @@ class Link:
 
     def serve(self, stream: ByteStream) -> None:
         """Use an accepted stream."""
-        self.stream, self.is_server = stream, True
+        self.stream = stream
+        self.is_server = True
         stream.user = self
         stream.begin()
 

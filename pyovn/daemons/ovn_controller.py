@@ -90,7 +90,8 @@ class Agent:
         return min(self.machine.due(), self._look_again_at, watched)
 
     def _follow_settings(self) -> None:
-        db, tls = self.machine.db, self._process.network.tls
+        db = self.machine.db
+        tls = self._process.network.tls
         tls.settings = identity(db, self._given, tls.settings)
         self._southbound.set_remotes(self._process.remotes(setting(db, HostIds.ovn_remote) or ""))
         self._southbound.reconnect.probe_every(setting(db, HostIds.ovn_remote_probe_interval) or "")
@@ -161,8 +162,10 @@ def setup(process: DaemonProcess) -> Controller:
     log.info("OVN internal version is : [%s]", INTERNAL_VERSION)
     local = process.options.operands[0] if process.options.operands else f"unix:{process.network.rundir}/db.sock"
     switchdb = process.replica(vswitch, local, tables=interests(), probe_interval_s=0)
-    southbound, switch = process.replica(sb, "", tables=southbound_interests()), process.switch_session()
-    name, world = process.options.last("chassis", "") or overriding_name(process), process.world
+    southbound = process.replica(sb, "", tables=southbound_interests())
+    switch = process.switch_session()
+    name = process.options.last("chassis", "") or overriding_name(process)
+    world = process.world
     facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
     machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)
     agent = Agent(process, machine, southbound, switch)

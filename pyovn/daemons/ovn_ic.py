@@ -46,7 +46,8 @@ class InterconnectTask:
         self._logged: set[str] = set()
 
     def turn(self, now: float) -> bool:
-        machine, before = self._machine, self._machine.transactions
+        machine = self._machine
+        before = self._machine.transactions
         asks = follow_lock(machine, LOCK, self._replicas[nb.NBGlobal][1], (machine.nb, machine.ic_nb, machine.ic_sb))
         self._machine.tick(now)
         self._follow_settings()
@@ -77,7 +78,8 @@ def setup(process: DaemonProcess) -> Interconnect:
     """Connect to the four databases and start."""
 
     def replica(schema: ModuleType, option: str, default: Callable[[Mapping[str, str]], str], lock: str | None = None) -> Replica:
-        remotes, tables = process.options.last(option, default(process.env)), dict.fromkeys(TABLES[schema.__name__], EVERYTHING)
+        remotes = process.options.last(option, default(process.env))
+        tables = dict.fromkeys(TABLES[schema.__name__], EVERYTHING)
         return process.replica(schema, remotes, tables=tables, leader_only=True, lock=lock)
 
     northbound = replica(nb, "ovnnb-db", default_nb_db)

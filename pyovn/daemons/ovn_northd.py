@@ -79,7 +79,8 @@ class NorthdTask:
         has_more = machine.is_waiting and not machine.work_ahead()
         if not has_more:
             self._tidy_up(now)
-        transactions, rounds = machine.transactions, machine.rounds
+        transactions = machine.transactions
+        rounds = machine.rounds
         machine.tick(now)
         if machine.rounds != rounds or machine.is_active is not self._was_active:
             self._log_status()

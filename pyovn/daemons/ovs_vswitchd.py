@@ -56,7 +56,8 @@ class Starting:
     """
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
-        self._process, self._switch = process, switch
+        self._process = process
+        self._switch = switch
         self._ends = process.loop.now() + PATIENCE_S
         self._is_locked_out = False
 
@@ -81,7 +82,8 @@ class Answers:
     """A task that runs the unixctl commands of ovs-vswitchd. Long commands take turns, one in each loop iteration."""
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
-        self._process, self._switch = process, switch
+        self._process = process
+        self._switch = switch
         self._running: deque[tuple[Command, Iterator[str], Later]] = deque()
 
     def begin(self, command: Command, words: list[str]) -> str | Later:

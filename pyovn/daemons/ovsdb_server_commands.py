@@ -254,7 +254,9 @@ class ServerCommands:
             raise CommandError("cannot compact built-in databases")
         if words and words[0] not in files:
             raise CommandError("no database by that name")
-        later, left, problems = Later(), list(words or files), list[str]()
+        later = Later()
+        left = list(words or files)
+        problems = list[str]()
 
         def one_done(problem: str) -> None:
             left.pop()

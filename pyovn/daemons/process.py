@@ -48,7 +48,10 @@ class DaemonProcess(ABC):
     pid: int
 
     def __init__(self, name: str, options: Options, env: Mapping[str, str], network: Transport, world: World) -> None:
-        self.name, self.options, self.env, self.world = name, options, env, world
+        self.name = name
+        self.options = options
+        self.env = env
+        self.world = world
         self.paths = paths_of(name, env)
         self.network = network
         self.loop: TaskLoop = network.loop

@@ -118,7 +118,9 @@ class _Translator:
     def __init__(self, source: Any, on_failure: int) -> None:
         self.function = Function(source.__name__)
         self.scope = _Scope(source, Counter())
-        self.place, self.loops, self.stack = source.__name__, 0, 0
+        self.place = source.__name__
+        self.loops = 0
+        self.stack = 0
         self.failure = Label()
         self.changing: set[Var] = set()
         """The variables that back Python names which are reassigned later."""
@@ -158,7 +160,8 @@ class _Translator:
             self.statement(node)
 
     def statement(self, node: ast.stmt) -> None:
-        scope, stack = self.scope, self.stack
+        scope = self.scope
+        stack = self.stack
         match node:
             case ast.Expr(value):
                 self.value(value)
@@ -198,7 +201,10 @@ class _Translator:
     def loop(self, name: str, count: object, body: list[ast.stmt]) -> None:
         if not isinstance(count, int) or count < 1:
             raise self.error("a loop needs a positive constant as its limit; leave it earlier with `break`")
-        counter, top, onward, end = self.compute("move", 0), Label(), Label(), Label()
+        counter = self.compute("move", 0)
+        top = Label()
+        onward = Label()
+        end = Label()
         self.limits[counter] = count
         self.scope.loops.append((onward, end))
         self.loops += 1
@@ -217,7 +223,8 @@ class _Translator:
         """Bind a Python name to a value. A name with a single assignment becomes an alias of the value. The value is copied if the name
         or the value can change later.
         """
-        scope, again = self.scope, self.scope.assignments[name] > 1
+        scope = self.scope
+        again = self.scope.assignments[name] > 1
         if again or _var_of(value) in self.changing:
             value = self.assign(scope.names.get(name), value)
         if (again or scope.loops) and (var := _var_of(value)) and var is not FRAME:
@@ -240,7 +247,8 @@ class _Translator:
             case ast.UnaryOp(ast.Not(), inner):
                 self.branch(inner, not when, label)
             case ast.BoolOp(op, [*firsts, last]):
-                decisive, end = isinstance(op, ast.Or), Label()
+                decisive = isinstance(op, ast.Or)
+                end = Label()
                 for operand in firsts:
                     self.branch(operand, decisive, label if decisive == when else end)
                 self.branch(last, when, label)
@@ -262,7 +270,9 @@ class _Translator:
 
     def compare(self, test: type, left: Any, right: Any, when: bool, label: Label) -> None:
         if isinstance(left, Ref) and test in (ast.Eq, ast.NotEq):
-            pairs, left, right = zip(left.pieces(), self.memory(right, left.kind).pieces()), 0, 0
+            pairs = zip(left.pieces(), self.memory(right, left.kind).pieces())
+            left = 0
+            right = 0
             for one, other in pairs:
                 left = self.arithmetic(ast.BitOr, left, self.arithmetic(ast.BitXor, self.load(one), self.load(other)))
         holds, fails, python = _COMPARISONS[test]
@@ -368,7 +378,8 @@ class _Translator:
             self.stack -= 8
             self.emit("branch", found, 0, code=o.JEQ, label=self.failure)
             return Ref(owner.value, found)
-        kind, length = self.memory(owner).kind._type_, owner.kind._length_
+        kind = self.memory(owner).kind._type_
+        length = owner.kind._length_
         if isinstance(index, int) and 0 <= index < length:
             return Ref(kind, owner.base, owner.offset + index * ctypes.sizeof(kind))
         distance = self.arithmetic(ast.Mult, self.below(index, length), ctypes.sizeof(kind))
@@ -450,7 +461,9 @@ class _Translator:
         if not inspect.isfunction(function):
             raise self.error(f"{function} cannot be called from an eBPF program")
         body, assignments = _parse(function)
-        outer, place, stack = self.scope, self.place, self.stack
+        outer = self.scope
+        place = self.place
+        stack = self.stack
         scope = self.scope = _Scope(function, assignments)
         for name, value in _bound(function, arguments, keywords).items():
             scope.names[name] = self.assign(None, value) if assignments[name] > 1 else value
@@ -458,7 +471,8 @@ class _Translator:
                 self.changing.add(var)
         self.block(body)
         self.emit("label", label=scope.end)
-        self.scope, self.place = outer, place
+        self.scope = outer
+        self.place = place
         if not isinstance(scope.result, Ref):
             self.stack = stack
         return scope.result

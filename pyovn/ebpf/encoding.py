@@ -10,9 +10,17 @@ from pyovn.ebpf.language import Map
 from pyovn.ebpf.operations import FETCH_ADD, FRAME_POINTER, JA, JGE, MOV, Function, Label, Op, Operand, Var, allocate
 
 INSTRUCTION = struct.Struct("<BBhI")
-_LOAD, _STORE, _ATOMIC, _WIDE, _SWAP, _CALL, _EXIT, _BY_REGISTER = 0x61, 0x63, 0xDB, 0x18, 0xDC, 0x85, 0x95, 0x08
+_LOAD = 0x61
+_STORE = 0x63
+_ATOMIC = 0xDB
+_WIDE = 0x18
+_SWAP = 0xDC
+_CALL = 0x85
+_EXIT = 0x95
+_BY_REGISTER = 0x08
 _SIZES = {4: 0x00, 2: 0x08, 1: 0x10, 8: 0x18}
-_MAP_DESCRIPTOR, _MAP_VALUE = 1, 2
+_MAP_DESCRIPTOR = 1
+_MAP_VALUE = 2
 
 Immediate: TypeAlias = int | Label | Map[Any]
 
@@ -30,7 +38,8 @@ class Encoded(NamedTuple):
 @cache
 def encode(function: Function) -> Encoded:
     """Encode a function. The result is cached and shared by all programs that call the function."""
-    encoder, places = _Encoder(function), list[str]()
+    encoder = _Encoder(function)
+    places = list[str]()
     homes = encoder.homes
     encoder.shuffle({homes[var]: register for register, var in enumerate(function.parameters, 1)})
     for op in function.ops:
@@ -38,7 +47,8 @@ def encode(function: Function) -> Encoded:
         if op.out:
             encoder.copy(homes[op.out], result)
         places += [op.place] * (len(encoder.instructions) - len(places))
-    code, relocations = bytearray(), {}
+    code = bytearray()
+    relocations = {}
     for at, (opcode, registers, offset, value) in enumerate(encoder.instructions):
         if isinstance(value, Function | Map):
             relocations[at] = value
@@ -51,7 +61,8 @@ class _Encoder:
     def __init__(self, function: Function) -> None:
         self.instructions: list[tuple[int, int, int | Label, Immediate]] = []
         self.labels: dict[Label | None, int] = {}
-        self.homes, self.maps = allocate(function), function.maps
+        self.homes = allocate(function)
+        self.maps = function.maps
 
     def operation(self, op: Op, out: int) -> int:
         """Emit one operation, and return the register that holds its result: `out` if possible."""

@@ -106,7 +106,8 @@ def as_dataclass(kind: type[Value]) -> type[Value]:
 
 def _zero(kind: Any) -> Any:
     if issubclass(kind, ctypes.Array):
-        element, places = as_dataclass(cast("Any", kind._type_)), range(cast("int", kind._length_))
+        element = as_dataclass(cast("Any", kind._type_))
+        places = range(cast("int", kind._length_))
         return field(default_factory=lambda: [element() for _ in places])
     return field(default=0)
 
@@ -209,7 +210,9 @@ class Map(Generic[Value]):
     """The declaration of an eBPF map: memory that persists between runs of a program. The loader creates the map."""
 
     def __init__(self, name: str, value: type[Value], length: int) -> None:
-        self.name, self.value, self.length = name, value, length
+        self.name = name
+        self.value = value
+        self.length = length
 
 
 class Array(Map[Value]):

@@ -45,7 +45,9 @@ def link(main: Function) -> Image:
         targets = dict.fromkeys(encode(function).relocations.values())
         functions += [each for each in targets if isinstance(each, Function) and each not in functions]
     starts = dict(zip(functions, accumulate((len(encode(each).places) for each in functions), initial=0)))
-    code, maps, signatures = bytearray().join(encode(each).code for each in functions), {}, _Signatures()
+    code = bytearray().join(encode(each).code for each in functions)
+    maps = {}
+    signatures = _Signatures()
     for function, start in starts.items():
         for at, target in encode(function).relocations.items():
             if isinstance(target, Map):
@@ -63,7 +65,11 @@ def _set_immediate(code: bytearray, at: int, value: int) -> None:
 class _Signatures:
     """Builds the minimal BTF that lets the verifier check each function separately. A Struct is described only by its size."""
 
-    INTEGER, POINTER, STRUCT, FUNCTION, PROTOTYPE = 1, 2, 4, 12, 13
+    INTEGER = 1
+    POINTER = 2
+    STRUCT = 4
+    FUNCTION = 12
+    PROTOTYPE = 13
     GLOBAL = 1
 
     def __init__(self) -> None:

@@ -9,11 +9,32 @@ from typing import Any, Literal, TypeAlias
 
 from pyovn.ebpf.language import Map
 
-ADD, SUB, MUL, DIV, OR, AND, LSH, MOD, XOR, MOV, ARSH = 0x07, 0x17, 0x27, 0x37, 0x47, 0x57, 0x67, 0x97, 0xA7, 0xB7, 0xC7
-JA, JEQ, JGE, JNE, JSGT, JSGE, JSLT, JSLE = 0x05, 0x15, 0x35, 0x55, 0x65, 0x75, 0xC5, 0xD5
-ATOMIC_ADD, FETCH_ADD, COMPARE_EXCHANGE = 0x00, 0x01, 0xF1
+ADD = 0x07
+SUB = 0x17
+MUL = 0x27
+DIV = 0x37
+OR = 0x47
+AND = 0x57
+LSH = 0x67
+MOD = 0x97
+XOR = 0xA7
+MOV = 0xB7
+ARSH = 0xC7
+JA = 0x05
+JEQ = 0x15
+JGE = 0x35
+JNE = 0x55
+JSGT = 0x65
+JSGE = 0x75
+JSLT = 0xC5
+JSLE = 0xD5
+ATOMIC_ADD = 0x00
+FETCH_ADD = 0x01
+COMPARE_EXCHANGE = 0xF1
 # Registers 0 and 1 are kept free, for constants and for variables that live on the stack.
-_CALLER_SAVED, _CALLEE_SAVED, FRAME_POINTER = [2, 3, 4, 5], [6, 7, 8, 9], 10
+_CALLER_SAVED = [2, 3, 4, 5]
+_CALLEE_SAVED = [6, 7, 8, 9]
+FRAME_POINTER = 10
 
 
 class Var:
@@ -69,7 +90,9 @@ def _successors(ops: list[Op]) -> list[list[int]]:
 
 def reachable(ops: list[Op]) -> list[Op]:
     """Remove unreachable operations, which the verifier rejects, and jumps to the next operation."""
-    successors, seen, waiting = _successors(ops), set(), [0]
+    successors = _successors(ops)
+    seen = set()
+    waiting = [0]
     while waiting:
         if (index := waiting.pop()) not in seen:
             seen.add(index)
@@ -86,7 +109,8 @@ def reachable(ops: list[Op]) -> list[Op]:
 def _live_after(ops: list[Op], bits: dict[Var, int]) -> list[int]:
     """For each operation, the bit mask of the variables that may be read after it."""
     edges = [(index, successor) for index, successors in enumerate(_successors(ops)) for successor in successors][::-1]
-    before, after = [0] * len(ops), [0] * len(ops)
+    before = [0] * len(ops)
+    after = [0] * len(ops)
     for index, op in enumerate(ops):
         for each in op.ins:
             before[index] |= bits[each] if isinstance(each, Var) else 0
@@ -123,8 +147,10 @@ def allocate(function: Function) -> dict[Var, int]:
         if op.out and op.ins and isinstance(op.ins[0], Var):
             related[op.out].append(op.ins[0])
             related[op.ins[0]].append(op.out)
-    homes, stack = {FRAME: FRAME_POINTER}, range(-function.stack - 8, -4096, -8)
-    residents, home_conflicts = defaultdict[int, int](int), defaultdict[int, int](int)
+    homes = {FRAME: FRAME_POINTER}
+    stack = range(-function.stack - 8, -4096, -8)
+    residents = defaultdict[int, int](int)
+    home_conflicts = defaultdict[int, int](int)
     for var in sorted(uses.keys() - {FRAME}, key=lambda var: (-uses[var], bits[var])):
         preferred = [homes[friend] for friend in related[var] if friend in homes]
         groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)

@@ -15,7 +15,9 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 FAMILIES = (message_codec.action_codec, message_codec.message)
 """The modules that declare actions and messages."""
-EXPERIMENTER, MULTIPART_REPLY, MULTIPART_EXPERIMENTER = 4, 19, 0xFFFF
+EXPERIMENTER = 4
+MULTIPART_REPLY = 19
+MULTIPART_EXPERIMENTER = 0xFFFF
 _TYPES10 = {16: 15, 18: 16, 19: 17, 20: 18, 21: 19}
 
 
@@ -62,7 +64,8 @@ class _Decoder(WireForm):
 
     def __init__(self, decoder: Callable[..., Message], versions: str, direction: str) -> None:
         super().__init__(f"OFPT_{decoder.__name__} {direction}".strip(), versions, 0)
-        self.text, self._decoder = None, decoder
+        self.text = None
+        self._decoder = decoder
 
     def read(self, data: bytes, start: int) -> Message:
         try:

@@ -97,11 +97,14 @@ def encode_counters(
 
 def decode_counters(data: bytes) -> dict[int, tuple[int, ...]]:
     """Decode OpenFlow 1.5's `ofp_stats` into counters by field number."""
-    size, at, values = int.from_bytes(data[2:4]), 4, {}
+    size = int.from_bytes(data[2:4])
+    at = 4
+    values = {}
     if not at <= size <= len(data):
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length {size} of ofp_stats in {len(data)} bytes of data")
     while at < size:
-        number, length = data[at + 2] >> 1, data[at + 3]
+        number = data[at + 2] >> 1
+        length = data[at + 3]
         if number in _COUNTERS and _COUNTERS[number].size == length:
             values[number] = _COUNTERS[number].unpack_from(data[:size], at + 4)
         at += 4 + length
@@ -150,7 +153,8 @@ def decode_packet_in2(data: bytes) -> PacketIn:
     return packet
 
 
-MULTIPART_REPLY, PORT_DESC = 19, 13
+MULTIPART_REPLY = 19
+PORT_DESC = 13
 
 
 def encode_ports(ports: tuple[PortDesc, ...], version: int) -> bytes:

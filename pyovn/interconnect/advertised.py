@@ -52,11 +52,13 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
 
     `what` is (the route's origin, the UUID of the source row, the word for that row's type in log messages).
     """
-    zone, (origin, source, noun) = zone_settings(db), what
+    zone = zone_settings(db)
+    origin, source, noun = what
     if not zone.advertises.any or prefix.is_link_local or (prefix.length == 0 and not zone.advertises.default):
         return
     for attachment in OF_ROUTER(db, router):
-        settings, next_hop = port_settings(db, attachment.lrp), next_hop_of(attachment, prefix)
+        settings = port_settings(db, attachment.lrp)
+        next_hop = next_hop_of(attachment, prefix)
         if next_hop and table in (None, settings.table) and route_filter(db, router, attachment.lrp, "adv").passes(prefix):
             key = RouteKey(attachment.transit, table or "", prefix, next_hop)
             yield Offer(RANK.index(origin), source, key, router, settings.tag, noun)
@@ -71,7 +73,8 @@ def _static(db: Engine, ref: str) -> Iterator[Offer]:
     row = db.get(nb.LogicalRouterStaticRoute, ref)
     if row is None or source_of(row) or row.policy == "src-ip":
         return
-    prefix, next_hop = parse_prefix(row.ip_prefix), parse_prefix(row.nexthop)
+    prefix = parse_prefix(row.ip_prefix)
+    next_hop = parse_prefix(row.nexthop)
     if prefix is not None and (row.nexthop == "discard" or (next_hop is not None and is_next_hop(next_hop))):
         for router in db.referrers(nb.LogicalRouter, "static_routes", ref):
             yield from offers(db, router, prefix, row.route_table, ("static", ref, "route"))
@@ -141,12 +144,14 @@ BY_KEY = index((OFFERS, _by_key))
 
 def key_of(row: ic_sb.Route) -> RouteKey | None:
     """The key of a Route row; None if its prefix or next hop is invalid."""
-    prefix, next_hop = parse_prefix(row.ip_prefix), parse_prefix(row.nexthop)
+    prefix = parse_prefix(row.ip_prefix)
+    next_hop = parse_prefix(row.nexthop)
     return RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address) if prefix is not None and next_hop is not None else None
 
 
 def _there(db: Engine, ref: str) -> Iterator[tuple[RouteKey, str]]:
-    row, zone = db.get(ic_sb.Route, ref), my_zone(db)
+    row = db.get(ic_sb.Route, ref)
+    zone = my_zone(db)
     key = key_of(row) if row is not None and row.availability_zone == zone else None
     if key is not None:
         yield key, ref
@@ -158,7 +163,8 @@ THERE = index((ic_sb.Route, _there))
 
 def route(db: Engine, offer: Offer) -> Iterator[Edit]:
     """Yields the edits that give an advertised route its row in the IC southbound Route table."""
-    zone, key = my_zone(db), offer.key
+    zone = my_zone(db)
+    key = offer.key
     if zone is None or BY_KEY(db, key)[:1] != (offer,):
         return
     existing = THERE(db, key)
@@ -181,7 +187,8 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
 
 def leftover(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes one of this zone's IC southbound Route rows if it is a duplicate or its route is no longer advertised."""
-    row, zone = db.get(ic_sb.Route, ref), my_zone(db)
+    row = db.get(ic_sb.Route, ref)
+    zone = my_zone(db)
     if row is None or zone is None or row.availability_zone != zone:
         return
     key = key_of(row)

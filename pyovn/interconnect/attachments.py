@@ -28,11 +28,13 @@ class Attachment(NamedTuple):
 
 
 def _attachment(db: Engine, ref: str) -> Iterator[Attachment]:
-    row, zone = db.get(ic_sb.PortBinding, ref), my_zone(db)
+    row = db.get(ic_sb.PortBinding, ref)
+    zone = my_zone(db)
     if row is None or zone is None or row.availability_zone != zone or row.type == OTHER_KIND:
         return
     lsp = lsp_named(db, row.logical_port)
-    port, router = db.get(nb.LogicalSwitchPort, lsp) if lsp else None, TransitPortIds.router_id(row.external_ids)
+    port = db.get(nb.LogicalSwitchPort, lsp) if lsp else None
+    router = TransitPortIds.router_id(row.external_ids)
     router_ports = db.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options)) if port else ()
     addresses = parse_port_addresses(row.address)
     if port is None or port.type == "switch" or not router_ports or addresses is None or not has_router(db, router):

@@ -58,10 +58,12 @@ def _columns(encap: tuple[str, str, tuple[tuple[str, str], ...]], **owner: str) 
 
 def advertised_gateway(db: Engine, ref: str) -> Iterator[Edit]:
     """Creates or updates the IC southbound Gateway row of a chassis that has `is-interconn` set."""
-    row, zone = db.get(sb.Chassis, ref), my_zone(db)
+    row = db.get(sb.Chassis, ref)
+    zone = my_zone(db)
     if row is None or zone is None or not ChassisConfig.is_interconn(row.other_config):
         return
-    gateway, encaps = gateway_named(db, row.name), chassis_encaps(db, ref)
+    gateway = gateway_named(db, row.name)
+    encaps = chassis_encaps(db, ref)
     if gateway is None and encaps:
         endpoints = advertised_encaps(encaps, row.name)
         yield new(ic_sb.Gateway, name=row.name, availability_zone=zone, hostname=row.hostname, encaps=endpoints)
@@ -73,10 +75,12 @@ def advertised_gateway(db: Engine, ref: str) -> Iterator[Edit]:
 
 def remote_chassis(db: Engine, ref: str) -> Iterator[Edit]:
     """Makes a remote chassis for another zone's gateway; removes this zone's Gateway rows whose chassis is no longer a gateway."""
-    gateway, zone = db.get(ic_sb.Gateway, ref), my_zone(db)
+    gateway = db.get(ic_sb.Gateway, ref)
+    zone = my_zone(db)
     if gateway is None or zone is None:
         return
-    chassis, encaps = chassis_named(db, gateway.name), gateway_encaps(db, ref)
+    chassis = chassis_named(db, gateway.name)
+    encaps = gateway_encaps(db, ref)
     if gateway.availability_zone == zone:
         if chassis is None or not ChassisConfig.is_interconn(chassis.other_config):
             yield Remove(ic_sb.Gateway, ref)
@@ -98,7 +102,8 @@ def is_remote(chassis: sb.Chassis) -> bool:
 
 def stale_chassis(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes remote chassis whose gateway is gone."""
-    row, zone = db.get(sb.Chassis, ref), my_zone(db)
+    row = db.get(sb.Chassis, ref)
+    zone = my_zone(db)
     if row is not None and zone is not None and is_remote(row):
         gateway = gateway_named(db, row.name)
         if gateway is None or gateway.availability_zone == zone:

@@ -21,14 +21,18 @@ class Interconnect(Editor):
     """Connects the availability zone of `nb_store` and `sb_store` to the other zones that use the same IC databases."""
 
     def __init__(self, nb_store: Store, sb_store: Store, ic_nb_store: Store, ic_sb_store: Store) -> None:
-        self.nb, self.sb, self.ic_nb, self.ic_sb = nb_store, sb_store, ic_nb_store, ic_sb_store
+        self.nb = nb_store
+        self.sb = sb_store
+        self.ic_nb = ic_nb_store
+        self.ic_sb = ic_sb_store
         stores = {nb.__name__: nb_store, sb.__name__: sb_store, ic_nb.__name__: ic_nb_store, ic_sb.__name__: ic_sb_store}
         super().__init__(stores, TABLES, EDITS, PROGRESS, log=log)
 
     @property
     def complaints(self) -> list[str]:
         """Log messages about a name that another zone has, and about duplicate route advertisements that were suppressed."""
-        row, name = self.db.get(ic_sb.AvailabilityZone, my_zone(self.db) or ""), zone_name(self.db)
+        row = self.db.get(ic_sb.AvailabilityZone, my_zone(self.db) or "")
+        name = zone_name(self.db)
         taken = (
             [f"NB_Global has the name of the availability zone {name}, so this one stays {row.name}"] if row and row.name != name else []
         )

@@ -93,10 +93,13 @@ def has_own(db: Engine, router: str, route: ic_sb.Route, prefix: Prefix) -> bool
 
 
 def _routes_to_learn(db: Engine, ref: str) -> Iterator[RouteToLearn]:
-    route, zone, wants = db.get(ic_sb.Route, ref), my_zone(db), zone_settings(db).learns
+    route = db.get(ic_sb.Route, ref)
+    zone = my_zone(db)
+    wants = zone_settings(db).learns
     if route is None or zone is None or not wants.any or (route.origin == "loadbalancer" and not wants.vips):
         return
-    prefix, next_hop = parse_prefix(route.ip_prefix), parse_prefix(route.nexthop)
+    prefix = parse_prefix(route.ip_prefix)
+    next_hop = parse_prefix(route.nexthop)
     if prefix is None or next_hop is None or not is_next_hop(next_hop) or prefix.is_link_local:
         return
     if prefix.length == 0 and not wants.default:
@@ -116,7 +119,9 @@ def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
 
 def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: tuple[Prefix, Prefix]) -> bool:
     """Whether the attached router should learn `route` from this transit switch. `parsed` is the route's (prefix, next hop)."""
-    (prefix, next_hop), router, settings = parsed, attachment.router, port_settings(db, attachment.lrp)
+    prefix, next_hop = parsed
+    router = attachment.router
+    settings = port_settings(db, attachment.lrp)
     if route.external_ids.get(AdvertisedIds.ic_route_tag) == settings.filter_tag or route.route_table not in ("", settings.table):
         return False
     # The next hop must be on the transit switch.

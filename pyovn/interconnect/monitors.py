@@ -122,7 +122,8 @@ def host_of(db: Engine, port: str) -> str:
 
 def probed(db: Engine, asked: ic_sb.ServiceMonitor) -> Iterator[Edit]:
     """Creates a monitor for another zone's request unless one exists, and reports its status back."""
-    found, host = HERE(db, probe_of(asked)), host_of(db, asked.logical_port)
+    found = HERE(db, probe_of(asked))
+    host = host_of(db, asked.logical_port)
     row = db.get(sb.ServiceMonitor, found[0]) if found else None
     where = {"chassis_name": host} if host else {}
     if row is None:

@@ -48,7 +48,8 @@ def is_here(db: Engine, name: str, router: str) -> bool:
 
 
 def _wants_key(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    row, router = db.get(ic_nb.TransitRouterPort, ref), router_of(db, ref)
+    row = db.get(ic_nb.TransitRouterPort, ref)
+    router = router_of(db, ref)
     if row is not None and my_zone(db) is not None and is_here(db, row.name, router) and shared_binding(db, row.name) is None:
         yield router, row.name
 
@@ -64,11 +65,14 @@ def lrp_named(db: Engine, name: str) -> nb.LogicalRouterPort | None:
 
 def port(db: Engine, ref: str) -> Iterator[Edit]:
     """Advertises a transit router port if its chassis is in this zone, and creates or updates the local Logical_Router_Port for it."""
-    row, zone, name = db.get(ic_nb.TransitRouterPort, ref), my_zone(db), router_of(db, ref)
+    row = db.get(ic_nb.TransitRouterPort, ref)
+    zone = my_zone(db)
+    name = router_of(db, ref)
     router = ROUTERS.logical(db, name) if name else None
     if row is None or zone is None or router is None:
         return
-    shared, here = shared_binding(db, row.name), is_here(db, row.name, name)
+    shared = shared_binding(db, row.name)
+    here = is_here(db, row.name, name)
     if shared is None:
         key = port_key(db, WANTING, name, row.name) if here else None
         if key is not None:
@@ -115,7 +119,8 @@ def leftover_part(db: Engine, ref: str) -> Iterator[Edit]:
 
 def leftover_binding(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes this zone's advertisement of a port that is gone or has moved to another zone."""
-    shared, zone = db.get(ic_sb.PortBinding, ref), my_zone(db)
+    shared = db.get(ic_sb.PortBinding, ref)
+    zone = my_zone(db)
     if shared is None or shared.type != KIND or shared.availability_zone != zone:
         return
     for port in db.find(ic_nb.TransitRouterPort, "name", shared.logical_port):

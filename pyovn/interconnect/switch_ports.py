@@ -101,7 +101,8 @@ WANTING = index((nb.LogicalSwitchPort, _wants_key))
 
 def port(db: Engine, ref: str) -> Iterator[Edit]:
     """Advertises a local port of a transit switch, or updates a remote port from its zone's advertisement."""
-    row, zone = db.get(nb.LogicalSwitchPort, ref), my_zone(db)
+    row = db.get(nb.LogicalSwitchPort, ref)
+    zone = my_zone(db)
     if row is None or zone is None or row.type not in (*LOCAL_TYPES, "remote"):
         return
     transit, switch = transit_of(db, ref)
@@ -115,7 +116,9 @@ def port(db: Engine, ref: str) -> Iterator[Edit]:
 
 def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -> Iterator[Edit]:
     """Creates or updates the IC southbound binding of a local port, and copies the binding's tunnel key to the port."""
-    shared, advertised, origin = shared_binding(db, row.name), advertisement(db, row.name, row.type), SWITCHES.named(db, transit)
+    shared = shared_binding(db, row.name)
+    advertised = advertisement(db, row.name, row.type)
+    origin = SWITCHES.named(db, transit)
     assert advertised is not None
     router = {TransitPortIds.router_id: advertised.router} if advertised.router else {}
     if shared is None:
@@ -136,7 +139,8 @@ def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -
 
 def remote_port(db: Engine, row: nb.LogicalSwitchPort, place: tuple[str, str], zone: str) -> Iterator[Edit]:
     """Updates a remote port from its zone's advertisement and binds it to that zone's gateway; removes the port if it is not advertised."""
-    shared, (transit, switch) = shared_binding(db, row.name), place
+    shared = shared_binding(db, row.name)
+    transit, switch = place
     if shared is None or shared.availability_zone == zone or shared.transit_switch != transit:
         yield Part(nb.LogicalSwitch, switch, "ports", row.uuid)
         return
@@ -153,7 +157,8 @@ def remote_port(db: Engine, row: nb.LogicalSwitchPort, place: tuple[str, str], z
 
 def binding(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes this zone's advertisement of a port that is gone; creates the remote port for another zone's advertisement."""
-    shared, zone = db.get(ic_sb.PortBinding, ref), my_zone(db)
+    shared = db.get(ic_sb.PortBinding, ref)
+    zone = my_zone(db)
     if shared is None or zone is None or shared.type == OTHER_KIND:
         return
     if shared.availability_zone == zone:

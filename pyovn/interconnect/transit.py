@@ -74,7 +74,8 @@ def own_switch(db: Engine, ref: str) -> Iterator[Edit]:
     switch = db.get(ic_nb.TransitSwitch, ref)
     if switch is None or my_zone(db) is None:
         return
-    row, binding = SWITCHES.logical(db, switch.name), switch_binding(db, switch)
+    row = SWITCHES.logical(db, switch.name)
+    binding = switch_binding(db, switch)
     vxlan = in_vxlan(db)
     mode = "true" if vxlan else "false"
     key = str(binding.tunnel_key) if binding is not None and fits(binding.tunnel_key, vxlan) else None
@@ -97,7 +98,8 @@ def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
     switch = db.get(ic_nb.TransitSwitch, ref)
     if switch is None or my_zone(db) is None:
         return
-    row, key = switch_binding(db, switch), datapath_key(db, ref)
+    row = switch_binding(db, switch)
+    key = datapath_key(db, ref)
     if row is None and key is not None:
         yield new(
             ic_sb.DatapathBinding, ("tunnel_key", "nb_ic_uuid"),
@@ -124,7 +126,8 @@ def own_router(db: Engine, ref: str) -> Iterator[Edit]:
     router = db.get(ic_nb.TransitRouter, ref)
     if router is None or my_zone(db) is None:
         return
-    row, binding = ROUTERS.logical(db, router.name), binding_of(db, ref)
+    row = ROUTERS.logical(db, router.name)
+    binding = binding_of(db, ref)
     key = str(binding.tunnel_key) if binding is not None else None
     if row is None:
         yield new(

@@ -46,7 +46,8 @@ def my_zone(db: Engine) -> str | None:
 
     A zone that is given the name of another one keeps its own row, because both would undo each other's advertisements without end.
     """
-    name, registered = zone_name(db), db.get(Registered, REGISTERED)
+    name = zone_name(db)
+    registered = db.get(Registered, REGISTERED)
     found = db.find(ic_sb.AvailabilityZone, "name", name) if name else ()
     if found and registered and db.get(ic_sb.AvailabilityZone, registered.zone):
         return registered.zone
@@ -55,7 +56,8 @@ def my_zone(db: Engine) -> str | None:
 
 def registration(db: Engine, _ref: str) -> Iterator[Edit]:
     """Creates the zone's Availability_Zone row and keeps its name up to date."""
-    name, registered = zone_name(db), db.get(Registered, REGISTERED)
+    name = zone_name(db)
+    registered = db.get(Registered, REGISTERED)
     row = db.get(ic_sb.AvailabilityZone, registered.zone) if registered else None
     if row is not None and not name:
         yield from withdrawal(db, row.uuid)
@@ -82,7 +84,8 @@ def global_rows(db: Engine, _ref: str) -> Iterator[Edit]:
 
 def progress(db: Engine, ref: str) -> Iterator[Edit]:
     """Reports that this zone, and then all zones, have applied the IC northbound's `nb_ic_cfg`."""
-    asked, zone = db.get(ic_nb.ICNBGlobal, ref), my_zone(db)
+    asked = db.get(ic_nb.ICNBGlobal, ref)
+    zone = my_zone(db)
     mine = db.get(ic_sb.AvailabilityZone, zone) if zone else None
     if asked is None or mine is None:
         return

@@ -277,7 +277,8 @@ class Cloud(LabSite):
 
     def load_balancer(self, switch: LabSwitch | str, address: str, port: int, *backends: Vm) -> None:
         """Add a TCP load balancer to a switch. Connections to `address` and `port` go to the same port of the backend VMs."""
-        version, name = parse_address(address).version, self.find_switch(switch).name
+        version = parse_address(address).version
+        name = self.find_switch(switch).name
         own = (each for vm in backends for each in vm.addresses if each.version == version)
         vip, *ends = (f"[{each}]:{port}" if version == 6 else f"{each}:{port}" for each in (address, *own))
         self.nbctl("lb-add", f"{name}-{vip}", vip, ",".join(ends), "--", "ls-lb-add", name, f"{name}-{vip}")
@@ -495,7 +496,8 @@ class Cloud(LabSite):
 
     def _connect(self, router: str, switch: LabSwitch, addresses: tuple[Address, ...]) -> None:
         """Connect a switch to a router. The first router of a switch becomes the gateway of its VMs."""
-        port, mac = f"{router}-{switch.name}", mac_for(addresses)
+        port = f"{router}-{switch.name}"
+        mac = mac_for(addresses)
         switch.check_free(router, *addresses, mac)
         is_first = not switch.gateways
         self.nbctl(

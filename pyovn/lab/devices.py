@@ -14,7 +14,8 @@ from pyovn.lab.lan import Lan, physical_mac
 from pyovn.lab.link import Hear
 from pyovn.lab.world import World
 
-GENEVE_PORT, TUNNEL_HEADER = 6081, 8
+GENEVE_PORT = 6081
+TUNNEL_HEADER = 8
 FORWARDING = {4: "net.ipv4.ip_forward", 6: "net.ipv6.conf.all.forwarding"}
 
 
@@ -38,7 +39,8 @@ class Devices:
         index = next(self._indices)
         key = f"{name}#{index}" if name in self.guests else name
         guest = self.guests[key] = Guest(name, mac or physical_mac(self.host, key), self.world, far, host=self.host)
-        guest.index, guest.namespace = index, namespace
+        guest.index = index
+        guest.namespace = namespace
         guest.stack.send_elsewhere, guest.stack.pass_on = partial(self._send_elsewhere, guest), partial(self._pass_on, guest)
         return guest
 
@@ -56,7 +58,8 @@ class Devices:
                 self.release(guest)
                 for port in self.bridges.pop(guest).ports if guest in self.bridges else ():
                     port.master = None
-                guest.master, guest.up = None, False
+                guest.master = None
+                guest.up = False
                 del self.guests[key]
                 self.world.leave(guest.stack)
 
@@ -107,7 +110,8 @@ class Devices:
 
     def _pass_on(self, receiver: Guest, packet: Packet) -> None:
         """Deliver a packet to the device of the namespace that owns its destination address, or else forward it if IP forwarding is on."""
-        now, owner = self.world.now, self.owner(packet.dst, receiver.namespace)
+        now = self.world.now
+        owner = self.owner(packet.dst, receiver.namespace)
         if owner is not None:
             owner.stack.send(packet, now)
             owner.wake()

@@ -65,7 +65,8 @@ class DryRun(Cloud):
 
     def nbctl(self, *words: str) -> str:
         super().nbctl(*words)
-        out, err = StringIO(), StringIO()
+        out = StringIO()
+        err = StringIO()
         if session.run(nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: _Client(self._northbound)):
             raise Failed(err.getvalue())
         return out.getvalue().strip()

@@ -42,7 +42,9 @@ SYSTEM_ID = 5
 """Which of the UUIDs derived from the host's name is the system id. It must not change, because tutorials show tunnel ports that are
 named after the system id.
 """
-REFUSED, MISSING, NO_ROUTE = "Connection refused", "No such file or directory", "No route to host"
+REFUSED = "Connection refused"
+MISSING = "No such file or directory"
+NO_ROUTE = "No route to host"
 
 
 class Node(Machine):

@@ -23,7 +23,10 @@ class RunningPing:
     """A ping that runs in the background, with its requests and replies so far."""
 
     def __init__(self, options: Options, ping: Ping) -> None:
-        self.options, self.started, self.sent, self._ping = options, ping.started, ping.sent, ping
+        self.options = options
+        self.started = ping.started
+        self.sent = ping.sent
+        self._ping = ping
         self.answers: list[Answer] = ping.answers
 
     @property

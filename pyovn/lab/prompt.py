@@ -255,7 +255,8 @@ def show_map(prompt: Prompt, words: list[str]) -> Outcome:
 
 def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     """Start showing the packets of a VM or host after each command line. `tcpdump off` ends all captures."""
-    cloud, (name, *rest) = prompt.cloud, words or [""]
+    cloud = prompt.cloud
+    name, *rest = words or [""]
     if name != "off" and not cloud.has(name):
         raise Mistake("name a VM or a host, as in `tcpdump vm1 icmp`; `tcpdump off` ends it")
     for ended in [prompt.captures.pop(each) for each in list(prompt.captures) if name in ("off", each)]:
@@ -280,7 +281,8 @@ def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
 def copy(prompt: Prompt, words: list[str]) -> Outcome:
     """Copy a file from a host of the lab to the real file system."""
     name, _, path = words[0].partition(":") if 0 < len(words) <= 2 else ("", "", "")
-    host, to = prompt.cloud.where(name, "")[0], words[1] if words[1:] else path.rpartition("/")[2]
+    host = prompt.cloud.where(name, "")[0]
+    to = words[1] if words[1:] else path.rpartition("/")[2]
     if host not in prompt.cloud.shells() or not path:
         raise Mistake(f"name a host and its file, as in `copy {prompt.cloud.hosts()[0]}:/tmp/seen.pcap`")
     try:

@@ -212,7 +212,8 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
 
 def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
     """Add the VMs. Addresses given in the file are reserved before the others are allocated."""
-    lines, switches = topology.lines, _switch_of_each_vm(topology)
+    lines = topology.lines
+    switches = _switch_of_each_vm(topology)
     for name, part in topology.vms.items():
         with _at(lines, "vm", name, "switch"):
             switch = cloud.find_switch(switches[name])

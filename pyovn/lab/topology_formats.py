@@ -65,7 +65,8 @@ def _yaml(text: str) -> tuple[Any, KeyLines]:
     try:
         return _value(yaml.compose(text, yaml.SafeLoader), (), lines, count()), lines
     except yaml.YAMLError as error:
-        mark, fact = getattr(error, "problem_mark", None), getattr(error, "problem", "a character is not allowed")
+        mark = getattr(error, "problem_mark", None)
+        fact = getattr(error, "problem", "a character is not allowed")
         raise TopologyFileError(f"line {mark.line + 1 if mark else 1}: {fact}; write `key: value`, and indent with spaces") from None
 
 
@@ -81,9 +82,11 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
         return [_value(child, (*path, ""), {}, made) for child in node.value]
     if node.id == "scalar":
         return node.value if node.style else _plain(node.value, path)
-    table, merged = {}, dict[str, Any]()
+    table = {}
+    merged = dict[str, Any]()
     for key, child in node.value:
-        name, line = str(key.value) if key.id == "scalar" else "?", key.start_mark.line + 1
+        name = str(key.value) if key.id == "scalar" else "?"
+        line = key.start_mark.line + 1
         if key.tag == _MERGE:
             merged = _merged(child, path, made) | merged
             continue

@@ -93,7 +93,8 @@ class Underlay:
 
     def uplink(self, address: int) -> Device | None:
         """The underlay device that owns an address, or None."""
-        own, found = IPv4Address(address), self._found.get(address)
+        own = IPv4Address(address)
+        found = self._found.get(address)
         if found is None or not found.stack.routing.is_own(own):
             found = next((device for device in self.uplinks if device.stack.routing.is_own(own)), None)
             self._found[address] = found
@@ -109,7 +110,8 @@ class Underlay:
         node = self.endpoint(parcel.destination)
         if node is None or frozenset((parcel.source, parcel.destination)) in self.cut:
             return
-        sender, receiver = self.uplink(parcel.source), self.uplink(parcel.destination)
+        sender = self.uplink(parcel.source)
+        receiver = self.uplink(parcel.destination)
 
         def arrive() -> None:
             self.packets += 1

@@ -23,7 +23,8 @@ _COUNTED = re.compile(r"(\d+) packets transmitted, (\d+) (?:packets )?received")
 _ICMP_ERROR = re.compile(r"^From (\S+) icmp_seq=\d+ (.*)", re.MULTILINE)
 TRAVEL_S = 0.1
 """How long `Vm.send` advances simulated time, so that the frame can arrive."""
-SOURCE_PORT, TTL = 32768, 64
+SOURCE_PORT = 32768
+TTL = 64
 
 
 class VmSurroundings(Protocol):

@@ -31,7 +31,8 @@ class _Known:
         source = symbol.source
         assert source is not None, f"{symbol.name} is no field"
         if isinstance(value, str):
-            value, mask = self.port_key(value) or 0, source.full
+            value = self.port_key(value) or 0
+            mask = source.full
         mask &= source.full  # Open vSwitch keeps only the low 8 bits of an ARP opcode.
         if operator not in ("==", "!="):
             return None
@@ -46,7 +47,8 @@ class _Known:
         source = symbol.source
         assert source is not None
         if isinstance(value, str):
-            value, mask = self.port_key(value) or 0, source.full
+            value = self.port_key(value) or 0
+            mask = source.full
         mask &= source.full  # Open vSwitch keeps only the low 8 bits of an ARP opcode.
         if operator == "!=" and mask & mask - 1 == 0:
             value ^= mask

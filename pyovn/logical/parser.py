@@ -249,7 +249,8 @@ def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negate
 @clearable_cache(1 << 15)
 def _common(name: str, operator: str, text: str) -> Compare | None:
     """A comparison `FIELD == CONSTANT` of a standard symbol, cached because many flows contain it; None for anything else."""
-    symbol, constant = SYMBOLS.get(name), classify(text) if text else END
+    symbol = SYMBOLS.get(name)
+    constant = classify(text) if text else END
     values = (constant.constant or constant.name,)
     if symbol is None or constant.kind not in ("int", "string"):
         return None

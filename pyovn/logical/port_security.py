@@ -26,8 +26,10 @@ EXACT = (1 << 48) - 1
 ANY_ROUTER = (0x00005E000100, EXACT - 0xFF), (0x00005E000200, EXACT - 0xFF)
 """The MAC prefixes of VRRP routers for IPv4 and IPv6 (RFC 9568 7.3)."""
 VRRP = "VRRPv3"
-UDP, ICMPV6 = 17, 58
-SOLICIT, ADVERT = 135, 136
+UDP = 17
+ICMPV6 = 58
+SOLICIT = 135
+ADVERT = 136
 MLD = (131, 143)
 """The ICMPv6 types of MLD reports (RFC 2710, RFC 3810), which a host may send before it has an address."""
 
@@ -121,7 +123,8 @@ def _is_in(number: int, span: Asked) -> bool:
 def _router(text: str) -> Span | None:
     """Parse the `MAC[/PREFIX]` of VRRP virtual routers. None for any other MAC address, and for virtual router id 0."""
     address, _, length = text.partition("/")
-    mac, prefix = parse_mac(address), whole_number(length) if length else 48
+    mac = parse_mac(address)
+    prefix = whole_number(length) if length else 48
     if mac is None or not 40 <= prefix <= 48:
         return None
     span = mac, EXACT >> 48 - prefix << 48 - prefix

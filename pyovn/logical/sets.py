@@ -57,7 +57,8 @@ def common(left: Sequence[Range], right: Sequence[Range]) -> tuple[Range, ...]:
     both: list[Range] = []
     i = j = 0
     while i < len(left) and j < len(right):
-        first, last = max(left[i][0], right[j][0]), min(left[i][1], right[j][1])
+        first = max(left[i][0], right[j][0])
+        last = min(left[i][1], right[j][1])
         if first <= last:
             both.append((first, last))
         if left[i][1] < right[j][1]:
@@ -133,7 +134,8 @@ def _shared_top(left: Sequence[Cube], right: Sequence[Cube]) -> int:
 def intersect(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:
     """The intersection of two sets of cubes."""
     if len(left) == 1 and len(right) == 1:
-        (v1, m1), (v2, m2) = left[0], right[0]
+        v1, m1 = left[0]
+        v2, m2 = right[0]
         return () if (v1 ^ v2) & m1 & m2 else ((v1 | v2, m1 | m2),)
     if len(left) * len(right) >= MANY:
         bits = _shared_top(left, right)

@@ -18,7 +18,8 @@ def _equalities(symbol: Symbol, cubes: tuple[Cube, ...]) -> Expression:
 
 def _ranges(compare: Compare, top: int) -> tuple[Range, ...]:
     """The allowed values of a symbol's lowest `top` bits, from a comparison of adjacent bits."""
-    value, mask = compare.value, compare.mask
+    value = compare.value
+    mask = compare.mask
     assert isinstance(value, int)
     last = value | (mask & -mask) - 1
     limit = (1 << top) - 1

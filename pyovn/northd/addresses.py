@@ -85,7 +85,8 @@ def parse_network(text: str) -> Network | None:
         return _host(text)
     address, _, length = text.partition("/")
     if length in _LENGTHS and _IPV4.fullmatch(address):
-        number, host = number_of(address), 0xFFFFFFFF >> int(length)
+        number = number_of(address)
+        host = 0xFFFFFFFF >> int(length)
         return Network(address, int(length), _dotted(number & ~host), _dotted(0xFFFFFFFF ^ host), _dotted(number | host))
     try:
         interface = ip_interface(text)

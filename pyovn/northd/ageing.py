@@ -28,7 +28,8 @@ NEVER = Thresholds(0, ())
 @clearable_cache(1024)
 def parse_thresholds(text: str) -> Thresholds:
     """Parse a list of thresholds. If any entry is invalid, ageing is disabled altogether."""
-    others, networks = 0, []
+    others = 0
+    networks = []
     for entry in filter(None, text.split(";")):
         cidr, _, seconds = entry.rpartition(":")
         network = parse_network(cidr) if cidr else None

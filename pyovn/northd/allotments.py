@@ -106,7 +106,8 @@ class Stored:
         """Drop the logical flows that were read at startup. After the first `allot`, the allocators hold all numbers that these
         flows use.
         """
-        self._flows, self.bound = (), None
+        self._flows = ()
+        self.bound = None
         self._in_flows.clear()
 
 
@@ -184,7 +185,8 @@ class Allotments:
 
     def _begin_cycles(self) -> None:
         """Start to assign tunnel keys in a cycle, after the stored positions and the keys that are in use."""
-        db, bound = self._db, bound_keys(self._db)
+        db = self._db
+        bound = bound_keys(self._db)
         self._stored.bound = bound if self._is_new else None
         self._datapath_keys.cycles = self._port_keys.cycles = True
         self._datapath_keys.positions[DATAPATHS] = max(stored_position(db, DATAPATHS) or START, Position(0, retired_key(db)))
@@ -200,7 +202,8 @@ class Allotments:
 
     def _follow_datapaths(self, requests: Iterable[KeyRequest], gone: set[str]) -> None:
         """Read the positions of new datapaths' ports, and record the highest key of a deleted datapath for SB_Global."""
-        db, ports = self._db, self._port_keys
+        db = self._db
+        ports = self._port_keys
         for request in requests:
             stored = stored_position(db, request.owner)
             # A datapath with a requested key keeps it when the southbound database is lost, so its ports' position is always needed.

@@ -141,7 +141,8 @@ def status(db: Engine, probed: Probed) -> str | None:
 
 def available(db: Engine, found: Balancer, vip: Vip) -> str:
     """The backends for new connections, in the syntax of actions; empty if there are none."""
-    distributed, checked = found.has(LoadBalancerOptions.distributed), check_of(db, found, vip) is not None
+    distributed = found.has(LoadBalancerOptions.distributed)
+    checked = check_of(db, found, vip) is not None
     if not distributed and not checked:
         return vip.text if vip.backends else ""
     return ",".join(_available(db, found, vip, distributed, checked))
@@ -156,7 +157,8 @@ def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked
         probes = [probe for probe, result in results if result in usable]
     for probe in probes:
         # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's logical port.
-        port, backend = f'"{probe.logical_port}":' if distributed else "", probe.backend
+        port = f'"{probe.logical_port}":' if distributed else ""
+        backend = probe.backend
         yield f"{port}[{backend.address}]:{backend.port}" if backend.is_ipv6 else f"{port}{backend.address}:{backend.port}"
 
 

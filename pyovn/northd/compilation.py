@@ -63,7 +63,8 @@ class Compilation:
         """The operations that the southbound database still needs. An operation is returned again on each call, until its effect is seen in
         the database.
         """
-        db, reconciler = self._db, self.reconciler
+        db = self._db
+        reconciler = self.reconciler
         operations = [*reconciler.operations()]
         with stopwatches.FLOW_OPERATIONS:
             operations += self.flows.operations(self.southbound.rows(sb.LogicalFlow))

@@ -17,8 +17,10 @@ from pyovn.query import Engine, query
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchConfig
 
-REQUEST, RESPONSE = "/* DHCP_RELAY_REQ */", "/* DHCP_RELAY_RESP */"
-CLIENT_PORTS, SERVER_PORTS = "udp.src == 68 && udp.dst == 67", "udp.src == 67 && udp.dst == 67"
+REQUEST = "/* DHCP_RELAY_REQ */"
+RESPONSE = "/* DHCP_RELAY_RESP */"
+CLIENT_PORTS = "udp.src == 68 && udp.dst == 67"
+SERVER_PORTS = "udp.src == 67 && udp.dst == 67"
 
 
 @query
@@ -67,11 +69,14 @@ def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """The router's relay flows: check a DHCP request or reply, rewrite its addresses, and forward it to the server or the client."""
-    network, address = agent_network(port), server(db, port.uuid)
+    network = agent_network(port)
+    address = server(db, port.uuid)
     side = switch_port(db, port.peer) if port.peer else None
     if network is None or address is None or side is None or relaying_port(db, side.switch) is None:
         return
-    own, hint, meter = network.address, port.uuid, controller_meter(db, port.router, "dhcpv4-relay")
+    own = network.address
+    hint = port.uuid
+    meter = controller_meter(db, port.router, "dhcpv4-relay")
     asks = f"inport == {port.json} && {_from_client(network)}"
     check = f"{RELAY_REQUEST_GOOD} = dhcp_relay_req_chk({own}, {address});{NEXT} {REQUEST}"
     yield Flow(Stage.LR_IN_IP_INPUT, 110, f"{asks} && ip.frag == 0 && {CLIENT_PORTS}", check, hint=hint, meter=meter)

@@ -15,7 +15,8 @@ from pyovn.query import Engine, query
 from pyovn.schemas.nb import LogicalSwitchPort, NetworkFunction, NetworkFunctionGroup
 from pyovn.schemas.nb_settings import GlobalOptions
 
-FAIL_OPEN, FAIL_CLOSE = "fail-open", "fail-close"
+FAIL_OPEN = "fail-open"
+FAIL_CLOSE = "fail-close"
 
 
 class ProbeAddresses(NamedTuple):

@@ -88,7 +88,8 @@ def is_dynamic(row: LogicalSwitchPort) -> bool:
 
 
 def _request(db: Engine, ref: str) -> Iterator[Request]:
-    row, switch = db.get(LogicalSwitchPort, ref), topology.switch_of(db, ref)
+    row = db.get(LogicalSwitchPort, ref)
+    switch = topology.switch_of(db, ref)
     text = next((text for text in row.addresses if "dynamic" in text.split()), None) if row else None
     offered = pool(db, switch) if switch else None
     if row is None or text is None or switch is None or offered is None or topology.is_router_port(db, row.name):
@@ -272,9 +273,11 @@ class Allotter:
         """
         leases = [lease for lease in leases if not lease.request.mac]
         for lease in leases:
-            mac, request = lease.held[0], lease.request
+            mac = lease.held[0]
+            request = lease.request
             if mac.startswith(f"{request.prefix}:") and mac not in self.macs and (request.switch, mac) not in (self.static or ()):
-                lease.mac, self.macs[mac] = mac, lease
+                lease.mac = mac
+                self.macs[mac] = lease
         for lease in leases:
             if not lease.mac:
                 candidates = _macs(lease.request.prefix, number_of(lease.request.ipv4 or lease.ipv4 or "0.0.0.0"))
@@ -292,7 +295,8 @@ def _excluded(text: str) -> Iterator[tuple[int, int]]:
     """The (first, last) address of each range in `exclude_ips`, up to the first invalid range. Ranges are separated by spaces or commas."""
     for word in re.sub(r"\s*\.\.\s*", "..", text).replace(",", " ").split():
         first, _, last = word.partition("..")
-        low, high = parse_network(first), parse_network(last or first)
+        low = parse_network(first)
+        high = parse_network(last or first)
         if not (low and high) or low.is_ipv6 or high.is_ipv6:
             return
         yield number_of(low.address), number_of(high.address)
@@ -304,7 +308,8 @@ def _offered(pool: Pool) -> tuple[range, ...]:
     network = parse_network(pool.subnet)
     if network is None:
         return ()
-    start, end = number_of(network.network) + 2, number_of(network.broadcast)
+    start = number_of(network.network) + 2
+    end = number_of(network.broadcast)
     found = []
     for first, last in sorted(_excluded(pool.excluded)):
         if first <= last:

@@ -53,7 +53,8 @@ def position_ids(db: Engine, scope: str) -> dict[str, str]:
 
 def stored_position(db: Engine, scope: str) -> Position | None:
     """The later of the position in the northbound database and the one that this process remembers; None if there is neither."""
-    holder, reached = holder_of(db, scope), db.get(Reached, scope)
+    holder = holder_of(db, scope)
+    reached = db.get(Reached, scope)
     found = [reached.position] if reached else []
     if holder is not None and GlobalIds.ovn_last_tunnel_key in holder.external_ids:
         key, _, laps = holder.external_ids[GlobalIds.ovn_last_tunnel_key].partition("/")

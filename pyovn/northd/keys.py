@@ -166,7 +166,8 @@ class Keys:
         """The key that a request gets without searching: the requested key, unless the current holder also requested it; else `known` if it
         is free; else 0.
         """
-        taken, key = self._scope(request).taken, request.requested
+        taken = self._scope(request).taken
+        key = request.requested
         # A datapath may request a key above `highest`, because transit switches use a reserved range there.
         is_within = key <= self.highest or key == known or (not request.scope and key <= MAX_DATAPATH_KEY)
         if key and is_within and (key not in taken or taken[key].requested != key):
@@ -242,7 +243,8 @@ class Keys:
         return next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
 
     def _next_in_cycle(self, request: KeyRequest) -> int | None:
-        taken, (laps, last) = self._scope(request).taken, self.positions.get(request.scope, START)
+        taken = self._scope(request).taken
+        laps, last = self.positions.get(request.scope, START)
         end = min(self.wrap_at, self.highest)
         self.touched[request.scope] = None
         for key in chain(range(last + 1, end + 1), range(1, min(last, end) + 1)):

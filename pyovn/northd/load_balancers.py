@@ -188,7 +188,8 @@ def members_of_switch(db: Engine, ref: str) -> Iterator[Member]:
 
 def members_of_router(db: Engine, ref: str) -> Iterator[Member]:
     """Yields the router's membership in a `FlowScope` for each of its load balancers and load balancer groups."""
-    facts, has = router(db, ref), held(db, ref)
+    facts = router(db, ref)
+    has = held(db, ref)
     if facts is None or not facts.enabled:
         return
     forced = uses_port_addresses(db, ref) or bool(named_addresses(db, ref, "lb"))

@@ -30,7 +30,11 @@ from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 
-FLOOD, UNKNOWN, MROUTERS, STATIC, FLOOD_L2 = "_MC_flood", "_MC_unknown", "_MC_mrouter_flood", "_MC_static", "_MC_flood_l2"
+FLOOD = "_MC_flood"
+UNKNOWN = "_MC_unknown"
+MROUTERS = "_MC_mrouter_flood"
+STATIC = "_MC_static"
+FLOOD_L2 = "_MC_flood_l2"
 REPORTED_MROUTERS = "mrouters"
 """The address in IGMP_Group under which chassis report multicast routers."""
 

@@ -67,7 +67,8 @@ class Term:
 
     def __init__(self, nb_store: Store, sb_store: Store) -> None:
         self._round_trips = nb_store.transact([]), sb_store.transact([])
-        self.nb, self.sb = Writer(nb_store, "northbound"), Writer(sb_store, "southbound")
+        self.nb = Writer(nb_store, "northbound")
+        self.sb = Writer(sb_store, "southbound")
 
     @property
     def is_busy(self) -> bool:
@@ -150,8 +151,11 @@ class Northd:
         if self.paused or not self.is_active:
             self._term = self._compilation = None
         elif self._term is None:
-            self._term, self._has_changes, self._unfinished_at = Term(self.nb, self.sb), True, now
-        changed_rows, term = self._read_changes(), self._term
+            self._term = Term(self.nb, self.sb)
+            self._has_changes = True
+            self._unfinished_at = now
+        changed_rows = self._read_changes()
+        term = self._term
         if term is None:
             self._stand_by(changed_rows)
         if term is None or term.is_busy or not (self._has_changes or now >= self.due()):
@@ -232,7 +236,8 @@ class Northd:
 
     def _read_changes(self) -> int:
         """Read the changes of both databases; returns the number of changed rows."""
-        northbound, southbound = self.nb.take_changes(), self.sb.take_changes()
+        northbound = self.nb.take_changes()
+        southbound = self.sb.take_changes()
         if not northbound and not southbound:
             return 0
         self._has_changes = True

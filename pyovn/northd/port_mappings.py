@@ -29,7 +29,8 @@ def parse_mapping(text: str, *, needs_source: bool = True) -> Mapping:
         source, bracket, rest = rest[1:].partition("]")
         if not bracket:
             raise ValueError(f'Malformed IPv6 address in backend "{text}"')
-        colon, az = rest[:1], rest[1:]
+        colon = rest[:1]
+        az = rest[1:]
     else:
         source, colon, az = rest.partition(":")
     if colon == ":" and not az:

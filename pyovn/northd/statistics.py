@@ -74,7 +74,8 @@ def name_of(function: Function) -> str:
 @cache
 def nodes_of(function: Function) -> tuple[str, ...]:
     """The engine nodes that a query belongs to."""
-    name, makes_flows = name_of(function), function in _FLOW_MAKERS
+    name = name_of(function)
+    makes_flows = function in _FLOW_MAKERS
     return tuple(node for node, beginnings in NODES.items() if name.startswith(beginnings) or (makes_flows and node == "lflow"))
 
 

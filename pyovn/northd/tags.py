@@ -26,7 +26,8 @@ def tag_of(db: Engine, row: LogicalSwitchPort) -> int | None:
 def withdrawn_tags(db: Engine, changes: Iterable[Change]) -> Iterator[tuple[str, WithdrawnTag | None]]:
     """The `WithdrawnTag` rows that these northbound changes add, or remove (None), by port UUID."""
     for change in changes:
-        old, new = change.old, change.new
+        old = change.old
+        new = change.new
         if not isinstance(old, LogicalSwitchPort):
             continue
         tag = new.tag if isinstance(new, LogicalSwitchPort) and new.tag_request is None else None

@@ -260,11 +260,13 @@ def switch_port_named(db: Engine, name: str) -> str | None:
 @query
 def joined(db: Engine, ref: str) -> str | None:
     """The name of the peer of a port of type `switch`, provided that each names the other."""
-    port, row = switch_port(db, ref), db.get(LogicalSwitchPort, ref)
+    port = switch_port(db, ref)
+    row = db.get(LogicalSwitchPort, ref)
     if port is None or row is None or port.type != "switch" or not row.peer:
         return None
     for other in db.find(LogicalSwitchPort, "name", row.peer):
-        there, its_row = switch_port(db, other), db.get(LogicalSwitchPort, other)
+        there = switch_port(db, other)
+        its_row = db.get(LogicalSwitchPort, other)
         if there is not None and its_row is not None and there.type == "switch" and its_row.peer == row.name:
             return there.name
     return None

@@ -65,7 +65,8 @@ def parse_vip(key: str, value: str) -> Vip | None:
 
 def parse_endpoint(text: str) -> Endpoint | None:
     """Parse `IP`, `IPv4:PORT` or `[IPv6]:PORT`; None if the text is invalid."""
-    address, port = text, ""
+    address = text
+    port = ""
     if text.startswith("["):
         address, _, port = text[1:].partition("]")
         port = port.removeprefix(":")

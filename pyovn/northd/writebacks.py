@@ -58,7 +58,8 @@ def is_up(db: Engine, name: str) -> bool:
 
 def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
     """Updates a switch port's `up`, `dynamic_addresses` and `tag`."""
-    row, port = db.get(nb.LogicalSwitchPort, ref), topology.switch_port(db, ref)
+    row = db.get(nb.LogicalSwitchPort, ref)
+    port = topology.switch_port(db, ref)
     if row is None or port is None:
         return
     allotted = db.get(DynamicAddresses, ref) if is_dynamic(row) else None
@@ -68,7 +69,8 @@ def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
 
 def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
     """Updates a router port's `status:hosting-chassis` and `ipv6_prefix`."""
-    row, port = db.get(nb.LogicalRouterPort, ref), topology.router_port(db, ref)
+    row = db.get(nb.LogicalRouterPort, ref)
+    port = topology.router_port(db, ref)
     if row is not None and port is not None:
         number, colon, prefix = leased_prefixes(db, port).partition(":")
         if whole_number(number, -1) >= 0 and colon:
@@ -163,7 +165,8 @@ _TROUBLES = index((sb.ChassisPrivate, _by_problem))
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
     """The write-back to `NB_Global.external_ids`: the problems, the refused rows, and the last tunnel key of a datapath."""
-    row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
+    row = db.get(nb.NBGlobal, ref)
+    report = db.get(Report, ALL) or Report()
     if row is not None:
         count = report.mistakes + len(report.left_out)
         reported: dict[str, str] = {
@@ -190,7 +193,8 @@ def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
 
 def session(db: Engine, ref: str) -> Iterator[WriteBack]:
     """Updates the `status` of a northbound BFD row."""
-    row, found = db.get(nb.BFD, ref), bfd.session(db, ref)
+    row = db.get(nb.BFD, ref)
+    found = bfd.session(db, ref)
     status = northbound_state(db, found) if found else None
     if row is not None and status is not None:
         yield from _differing(row, status=status)

@@ -126,12 +126,14 @@ class Writer:
         attempt, self._in_flight = self._in_flight, None
         if attempt is None:
             return False
-        error, self._refused = attempt.pending.error, None
+        error = attempt.pending.error
+        self._refused = None
         if error is not None and error.tag in UNAVAILABLE:
             self._pause(error, now)
             return False
         if error is None:
-            self._refusals, self._retried = 0, []
+            self._refusals = 0
+            self._retried = []
             self._idle = None if attempt.changes_since else attempt
             self._resume(has_changed=bool(attempt.changes_since))
             return False
@@ -163,7 +165,8 @@ class Writer:
             return False
         idle, self._idle = self._idle, None
         if not sent:
-            self._refusals, self._retried = 0, []
+            self._refusals = 0
+            self._retried = []
             self._resume(has_changed=True)
         elif idle is not None and idle.kept == kept:
             self._pause(NO_EFFECT, now)
@@ -190,7 +193,8 @@ class Writer:
         """Forget the faults of rows that no longer need a change. When a retry is due, all remaining faulty rows are retried together,
         because one may block another.
         """
-        is_news, self._offered = offered != self._offered, offered
+        is_news = offered != self._offered
+        self._offered = offered
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
         if self._refusals:
@@ -217,9 +221,11 @@ class Writer:
 
     def _pause(self, error: OvsdbError, now: float) -> None:
         self._pause_s = min(max(2 * self._pause_s, RETRY_S), MAX_RETRY_S)
-        self._failure, self._not_before = error, now + self._pause_s
+        self._failure = error
+        self._not_before = now + self._pause_s
         log.warning("%s transaction failed, retrying in %g s: %s", self._name, self._pause_s, error)
 
     def _resume(self, *, has_changed: bool) -> None:
         if has_changed:
-            self._failure, self._pause_s = None, 0.0
+            self._failure = None
+            self._pause_s = 0.0

@@ -23,7 +23,8 @@ MAX_RUN = 32
 _HEAD = struct.Struct(">2sHI8s2sHIQ8sB5sH16s")
 """A `BundleAdd` and the `FlowMod` in it, up to the match."""
 _BUNDLE = struct.Struct(">I2xH")
-_BUNDLE_AT, _FLOW_MOD_AT = 8, 16
+_BUNDLE_AT = 8
+_FLOW_MOD_AT = 16
 _RESERVED_TABLE = 254
 _NO_COOKIE_MASK = bytes(8)
 _PERMANENT_ADDITION = bytes(5)

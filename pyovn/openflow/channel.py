@@ -63,7 +63,9 @@ class LocalChannel:
     def join(self, peer: LocalChannel) -> None:
         """Connect to `peer` in a new session."""
         for end, other in ((self, peer), (peer, self)):
-            end._peer, end.connected, end._inbox = other, True, []
+            end._peer = other
+            end.connected = True
+            end._inbox = []
         self.epoch = peer.epoch = max(self.epoch, peer.epoch) + 1
 
     def close(self) -> None:
@@ -73,6 +75,7 @@ class LocalChannel:
 
 def channel_pair() -> tuple[LocalChannel, LocalChannel]:
     """Two connected ends of a session."""
-    one, other = LocalChannel(), LocalChannel()
+    one = LocalChannel()
+    other = LocalChannel()
     one.join(other)
     return one, other

@@ -29,10 +29,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Channel", "Connection", "LocalChannel", "channel_pair"]
 
-log, traffic_log = logging.getLogger("rconn"), logging.getLogger("vconn")
+log = logging.getLogger("rconn")
+traffic_log = logging.getLogger("vconn")
 
-SENT, HELLOS = counter("rconn_sent", "rconn_queued", "vconn_sent"), counter("vconn_sent")
-RECEIVED, OPENED = counter("vconn_received"), counter("vconn_open")
+SENT = counter("rconn_sent", "rconn_queued", "vconn_sent")
+HELLOS = counter("vconn_sent")
+RECEIVED = counter("vconn_received")
+OPENED = counter("vconn_open")
 
 HELLO_S = 5.0
 READ_SIZE = 16 * 1024
@@ -186,7 +189,8 @@ class Connection:
 
     def send_messages(self, messages: Sequence[Message], xids: Sequence[int]) -> None:
         """Send messages of one part each, as one buffer. If any cannot be encoded, none is sent."""
-        version, forms = self.version, self._forms
+        version = self.version
+        forms = self._forms
         parts = [encode(message, version, xid, forms) for message, xid in zip(messages, xids)]
         self._effects.append(b"".join(parts))
         self._loose = 0
@@ -205,7 +209,8 @@ class Connection:
             self._hello_by = now + HELLO_S
         self._listening = True
         self.version = 0
-        self._forms, self._names_tables = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}, False
+        self._forms = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}
+        self._names_tables = False
         self._buffer.clear()
         hello = encode(Hello(self._versions), max(self._versions), 1)
         self._effects.append(hello)
@@ -220,12 +225,14 @@ class Connection:
             traffic_log.debug("%s: %s: %s", self.peer, what, format_bytes(data).rstrip("\n"))
 
     def _close(self, now: float) -> None:
-        self._listening, self._hello_by = False, NEVER
+        self._listening = False
+        self._hello_by = NEVER
         if self._reconnect.remotes and self._reconnect.state is not State.BACKOFF:
             self._reconnect.closed(now)
         self.version = 0
         self.channel.connected = False
-        self._recent, self._earlier = {}, {}
+        self._recent = {}
+        self._earlier = {}
 
     def _disconnect(self, reason: str) -> None:
         """Close the stream. No `Closed` event follows a local close, so the reconnection backoff starts here."""
@@ -235,7 +242,8 @@ class Connection:
 
     def _read(self) -> None:
         """Process the complete messages in the receive buffer, and keep any incomplete rest."""
-        buffer, at = self._buffer, 0
+        buffer = self._buffer
+        at = 0
         data = b""
         while len(buffer) - at >= HEADER_SIZE:
             size = buffer[at + 2] << 8 | buffer[at + 3]
@@ -286,7 +294,8 @@ class Connection:
         theirs = message.versions if isinstance(message, Hello) else ()
         common = set(theirs) & set(self._versions)
         if common:
-            self.version, self._hello_by = max(common), NEVER
+            self.version = max(common)
+            self._hello_by = NEVER
             agreed = (self.peer, self.version, _listed(self._versions), _listed(theirs))
             traffic_log.debug("%s: negotiated OpenFlow version %#04x (we support %s, peer supports %s)", *agreed)
             self.channel.begin()

@@ -233,7 +233,9 @@ def _field(
     name, _, alias = names.partition("/")
     at, shift, parts = place if isinstance(place, tuple) else (place, 0, 1)
     size = 1 if bits <= 8 else 2 if bits <= 16 else 4 if bits <= 32 else bits // 8
-    known, nxm, oxm = [], None, None
+    known = []
+    nxm = None
+    oxm = None
     for spec in headers.split():
         label, _, number = spec.partition(":")
         header = make_header(label, int(number), size)
@@ -266,7 +268,8 @@ def _tunnel_options() -> Iterator[Field]:
         yield _field(f"tun_metadata{n}", 992, slot.TUN_METADATA0 + n, f"NXM_NX_TUN_METADATA{n}:{40 + n}")
 
 
-_F, _N = Format, Need
+_F = Format
+_N = Need
 _TABLE: tuple[Field, ...] = (
     _field("dp_hash", 32, slot.DP_HASH, "NXM_NX_DP_HASH:35 NXOXM_ET_DP_HASH:0", fixed=True),
     _field("recirc_id", 32, slot.RECIRC_ID, "NXM_NX_RECIRC_ID:36", _F.DECIMAL, exact=True, fixed=True),
@@ -374,7 +377,8 @@ def parse_subfield(text: str) -> Subfield:
     first, _, last = rest.removesuffix("]").partition("..")
     if not rest.endswith("]") or not first.isdigit() or (last and not last.isdigit()):
         raise ValueError(f"{text}: syntax error expecting [] or [<bit>] or [<start>..<end>]")
-    start, end = int(first), int(last or first)
+    start = int(first)
+    end = int(last or first)
     if start > end:
         raise ValueError(f"{text}: starting bit {start} is after ending bit {end}")
     if end >= whole.bits:

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
 Asked = int | tuple[int, int]
 """A value, or a value with a mask."""
 
-ETH_ARP, ETH_RARP, ETH_IPV4, ETH_IPV6 = 0x0806, 0x8035, 0x0800, 0x86DD
+ETH_ARP = 0x0806
+ETH_RARP = 0x8035
+ETH_IPV4 = 0x0800
+ETH_IPV6 = 0x86DD
 
 
 class Match(Value, frozen=True, gc=False):
@@ -65,7 +68,8 @@ class Match(Value, frozen=True, gc=False):
             return value >> field.shift & mask, mask
         for at in range(field.slot, field.slot + field.parts):
             part_value, part_mask = by_slot.get(at, (0, 0))
-            value, mask = value << 32 | part_value, mask << 32 | part_mask
+            value = value << 32 | part_value
+            mask = mask << 32 | part_mask
         return value, mask
 
     def at(self, slot_number: int) -> int:
@@ -92,20 +96,24 @@ def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask:
     mask &= field.full
     value &= mask
     if field.slot == slot.VLAN_TCI and field.bits < 16 and mask:
-        value, mask = value << field.shift | slot.VLAN_PRESENT, mask << field.shift | slot.VLAN_PRESENT
+        value = value << field.shift | slot.VLAN_PRESENT
+        mask = mask << field.shift | slot.VLAN_PRESENT
     elif field.slot in (slot.TP_SRC, slot.TP_DST):
         # ICMP type and code use the 16-bit slots of the transport ports, so widen an exact mask from 0xff to 0xffff.
         mask = 0xFFFF if mask == field.full else mask
     elif field.parts == 1:
-        value, mask = value << field.shift, mask << field.shift
+        value = value << field.shift
+        mask = mask << field.shift
     if field.parts == 1 and field.slot not in slots:
         slots[field.slot] = value, mask
         return
     for part in range(field.parts - 1, -1, -1):
-        at, low = field.slot + part, 0xFFFFFFFF if field.parts > 1 else mask
+        at = field.slot + part
+        low = 0xFFFFFFFF if field.parts > 1 else mask
         old_value, old_mask = slots.get(at, (0, 0))
         slots[at] = (old_value & ~(mask & low) | value & low, old_mask | mask & low)
-        value, mask = value >> 32, mask >> 32
+        value = value >> 32
+        mask = mask >> 32
 
 
 def from_slots(slots: Mapping[int, tuple[int, int]]) -> Match:
@@ -164,7 +172,8 @@ _ND_TYPES = {Need.ND: (135, 136), Need.ND_SOLICIT: (135,), Need.ND_ADVERT: (136,
 
 PREREQUISITE_SLOTS = frozenset((slot.CT_STATE, slot.VLAN_TCI, slot.ETH_TYPE, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST))
 """The slots that `meets` reads."""
-CT_INVALID, CT_TRACKED = 0x10, 0x20
+CT_INVALID = 0x10
+CT_TRACKED = 0x20
 
 
 def is_tracked(state: int) -> bool:

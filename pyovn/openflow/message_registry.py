@@ -26,8 +26,10 @@ if TYPE_CHECKING:
 
 HEAD = Struct(">BBHI")
 MAX_SIZE = 0xFFFF
-_TWO_WORDS, _TWO_SHORTS = Struct(">II"), Struct(">HH")
-_VENDOR_MESSAGE, _VENDOR_MULTIPART = 4, 0xFFFF
+_TWO_WORDS = Struct(">II")
+_TWO_SHORTS = Struct(">HH")
+_VENDOR_MESSAGE = 4
+_VENDOR_MULTIPART = 0xFFFF
 _VENDORS = {"OF": 0, "NX": NICIRA, "ON": ONF}
 
 FAMILIES = (
@@ -70,10 +72,16 @@ class WireForm:
         quick: Callable[[Any, int, int], bytes] | None = None, quick_read: Callable[[bytes], Message | None] | None = None,
         **conversions: Conversion,
     ) -> None:  # fmt: skip
-        self.name, self.versions, self.number, self.when = name, version_range(versions), number, when
-        self.parts, self.conversions = parts, conversions
-        self.vendor, self.direction = _VENDORS[name[:2]], name.partition(" ")[2]
-        self.encode, self.quick_read = quick or self.write, quick_read
+        self.name = name
+        self.versions = version_range(versions)
+        self.number = number
+        self.when = when
+        self.parts = parts
+        self.conversions = conversions
+        self.vendor = _VENDORS[name[:2]]
+        self.direction = name.partition(" ")[2]
+        self.encode = quick or self.write
+        self.quick_read = quick_read
 
     def write(self, message: Message, version: int, xid: int) -> bytes:
         """Encode a message with its headers."""
@@ -115,7 +123,8 @@ def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *f
     """Declare a message with the text that is printed after its header, and its wire forms. The first form that fits is sent."""
     FORMS[kind] = forms
     for form in forms:
-        form.layout, form.text = WireLayout(kind, *form.parts, **form.conversions), text
+        form.layout = WireLayout(kind, *form.parts, **form.conversions)
+        form.text = text
         _by_header.setdefault((form.direction, form.vendor, form.number), []).append(form)
         if form.quick_read is not None:
             _quick_readers.update({(version, form.number): form.quick_read for version in form.versions})
@@ -170,13 +179,16 @@ def multipart_request_type(version: int) -> int:
 
 def _header(data: bytes) -> tuple[tuple[str, int, int], int]:
     """Direction, vendor and number of a message, and the size of its headers."""
-    version, kind = data[0], data[1]
+    version = data[0]
+    kind = data[1]
     if kind == _VENDOR_MESSAGE:
         vendor, number = _TWO_WORDS.unpack_from(data, 8)
         return ("", vendor or -1, number), 16
     if not 0 <= kind - multipart_request_type(version) <= 1:
         return ("", 0, kind), 8
-    direction, number, size = "reply" if kind & 1 else "request", _TWO_SHORTS.unpack_from(data, 8)[0], 12 if version == OF10 else 16
+    direction = "reply" if kind & 1 else "request"
+    number = _TWO_SHORTS.unpack_from(data, 8)[0]
+    size = 12 if version == OF10 else 16
     if number != _VENDOR_MULTIPART:
         return (direction, 0, number), size
     vendor, number = _TWO_WORDS.unpack_from(data, size)

@@ -24,7 +24,8 @@ MANY_OBJECTS = 100_000
 @contextmanager
 def gc_paused(bulk: bool = True) -> Iterator[None]:
     """If `bulk` is true, disable the garbage collector within the block and freeze all objects if it has made many."""
-    was_enabled, before = gc.isenabled(), gc.get_count()[0]
+    was_enabled = gc.isenabled()
+    before = gc.get_count()[0]
     if bulk:
         gc.disable()
     try:

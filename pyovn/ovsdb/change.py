@@ -20,7 +20,8 @@ class Change(NamedTuple):
 
 def changed_columns(change: Change) -> tuple[str, ...]:
     """The columns whose values differ; all columns for an insertion or deletion."""
-    old, new = change.old, change.new
+    old = change.old
+    new = change.new
     columns = change.table.__columns__
     if old is None or new is None:
         return columns

@@ -68,7 +68,8 @@ def value_or_default(type_: Type, given: Any, resolve: Resolve = None) -> Any:
 
 def fitted(table: type[Table], columns: Mapping[str, Any]) -> tuple[dict[str, Any], tuple[str, ...]]:
     """Read columns in JSON. Returns the values that the class can hold, and a phrase for each of the others unless it is a default."""
-    values, phrases = {}, []
+    values = {}
+    phrases = []
     for name, given in columns.items():
         if name in table.__columns__:
             try:
@@ -115,7 +116,8 @@ def row_fitter(classes: Classes, data: TableData) -> Callable[[Table], Iterator[
     name = data.schema.name
     if name not in classes:
         return lambda row: _of_unknown_table(name, [row.uuid])
-    table, defaults = classes[name], defaults_of(classes[name])
+    table = classes[name]
+    defaults = defaults_of(classes[name])
     different = [column for column, each in data.schema.columns.items() if not holds(table, column, each.type)]
     alike = [column for column in data.schema.columns if column not in different]
 

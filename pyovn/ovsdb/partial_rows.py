@@ -29,7 +29,8 @@ def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
         if name not in rows[0]:
             columns.append(repeat(_NotFetched()))
             continue
-        values, default = [row[name] for row in rows], default_of(column_type(table, name))
+        values = [row[name] for row in rows]
+        default = default_of(column_type(table, name))
         if isinstance(default, tuple):
             values = [tuple(value) if type(value) is list else (value,) for value in values]
         elif default is None or list in map(type, values):

@@ -145,7 +145,8 @@ def _mixed(one: str, other: str) -> str:
     return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
 
-_VERSION_BITS, _VERSION_4 = 0xF000_C000_0000_0000_0000, 0x4000_8000_0000_0000_0000
+_VERSION_BITS = 0xF000_C000_0000_0000_0000
+_VERSION_4 = 0x4000_8000_0000_0000_0000
 
 
 def columns_of(row: Table) -> tuple[Any, ...]:
@@ -312,7 +313,8 @@ def _declared(module: str, annotation: Any) -> tuple[Type, bool, bool]:
 
 
 def _type(hint: Any, size: Size | None) -> Type:
-    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+    origin = typing.get_origin(hint)
+    arguments = typing.get_args(hint)
     if origin is dict:
         size = size or Size(0, None)
         return Type(_base(arguments[0]), _base(arguments[1]), size.low, size.high)
@@ -328,7 +330,8 @@ def _type(hint: Any, size: Size | None) -> Type:
 def _base(hint: Any) -> BaseType:
     marks: tuple[Any, ...] = ()
     if typing.get_origin(hint) is Annotated:
-        marks, hint = hint.__metadata__, hint.__origin__
+        marks = hint.__metadata__
+        hint = hint.__origin__
     limit = next((mark for mark in marks if isinstance(mark, Range | Length)), Range(None, None))
     enum = next((mark.atoms for mark in marks if isinstance(mark, OneOf)), None)
     if typing.get_origin(hint) is Ref:

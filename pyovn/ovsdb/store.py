@@ -74,7 +74,8 @@ class Store(Hashable, Protocol):
 def differences(before: Store, after: Store, tables: Iterable[type[Table]]) -> Iterator[Change]:
     """The changes that lead from the rows of one store to those of another, in some tables."""
     for table in tables:
-        old, new = before.rows(table), after.rows(table)
+        old = before.rows(table)
+        new = after.rows(table)
         yield from (Change(table, uuid, row, None) for uuid, row in old.items() if uuid not in new)
         for uuid, row in new.items():
             if uuid not in old or columns_of(old[uuid]) != columns_of(row):

@@ -42,7 +42,8 @@ def parse_ipv6(text: str) -> int | None:
     if text.count("::") > 1:
         return None
     head, gap, tail = text.partition("::")
-    before, after = _groups(head), _groups(tail)
+    before = _groups(head)
+    after = _groups(tail)
     if before is None or after is None:
         return None
     missing = 8 - len(before) - len(after)

@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from pyovn.packet.malformed import Malformed
 
-REQUEST, REPLY = 1, 2
+REQUEST = 1
+REPLY = 2
 _HEADER = Struct("!HHBBH6s4s6s4s")
 
 

@@ -26,7 +26,9 @@ PATH_IS_DOWN = (PATH_DOWN, CONCATENATED, REVERSE_CONCATENATED)
 
 SLOW_US = 1_000_000
 """The minimum transmit interval, in microseconds, while a session is not up (RFC 5880, 6.8.3)."""
-SHORTEST_US, LONGEST_US, MAX_MULTIPLIER = 1000, 0xFFFFFFFF, 255
+SHORTEST_US = 1000
+LONGEST_US = 0xFFFFFFFF
+MAX_MULTIPLIER = 255
 
 _NEXT_STATE = {
     (DOWN, DOWN): INIT, (DOWN, INIT): UP,
@@ -49,7 +51,8 @@ class Terms(NamedTuple):
 
     def clamped(self) -> Terms:
         """The nearest terms that fit into a packet. The databases allow any number."""
-        min_tx_us, min_rx_us = min(max(self.min_tx_us, SHORTEST_US), LONGEST_US), min(max(self.min_rx_us, 0), LONGEST_US)
+        min_tx_us = min(max(self.min_tx_us, SHORTEST_US), LONGEST_US)
+        min_rx_us = min(max(self.min_rx_us, 0), LONGEST_US)
         return Terms(min_tx_us, min_rx_us, min(max(self.multiplier, 1), MAX_MULTIPLIER), self.diagnostic)
 
 
@@ -99,7 +102,8 @@ class Session:
         before = (self.remote.state, self.remote.diagnostic)
         self.remote = packet
         if packet.flags & FINAL:
-            self.is_polling, self._confirmed = False, self._offered
+            self.is_polling = False
+            self._confirmed = self._offered
         self.expires_at = now + self.detection_s
         self._become(_NEXT_STATE.get((self.state, packet.state), self.state), SIGNALED, now)
         if not self.is_polling and self._offered != self.terms:
@@ -150,7 +154,9 @@ class Session:
 
     def _poll(self, now: float) -> None:
         before = self.detection_s
-        self._offered, self.is_polling, self.next_at = self.terms, True, now
+        self._offered = self.terms
+        self.is_polling = True
+        self.next_at = now
         # A peer that is asked to send less often does so at once.
         self.expires_at += self.detection_s - before
 
@@ -189,20 +195,24 @@ class Session:
             # The transmit interval may get shorter, so start a poll sequence to notify the peer first.
             self.is_polling = True
         elif state == DOWN:
-            self.diagnostic, self.is_polling = self.terms.diagnostic or diagnostic, False
+            self.diagnostic = self.terms.diagnostic or diagnostic
+            self.is_polling = False
             self._offered = self._confirmed = self.terms
         self.state = state
         self.next_at = min(self.next_at, now)
         self.on_change()
 
     def _send(self, flags: int, now: float) -> None:
-        min_tx_us, min_rx_us = self._slowed(self._offered.min_tx_us), self._offered.min_rx_us
+        min_tx_us = self._slowed(self._offered.min_tx_us)
+        min_rx_us = self._offered.min_rx_us
         packet = Bfd(
             self.state, self.terms.multiplier, self.discriminator, self.remote.my_discriminator, min_tx_us, min_rx_us,
             flags=flags, diagnostic=self.diagnostic,
         )  # fmt: skip
         self._packets.append(packet)
-        self.sent_at, self.sent_flags, self._sent = now, flags, self._sent + 1
+        self.sent_at = now
+        self.sent_flags = flags
+        self._sent = self._sent + 1
         self.next_at = now + self.interval_s * self._jitter()
 
     def _jitter(self) -> float:

@@ -12,7 +12,12 @@ from pyovn.packet.malformed import Malformed
 ADDRESS = 0x0180_C200_0000
 CONFIGURATION, RST, TCN = 0x00, 0x02, 0x80
 """The BPDU types."""
-TOPOLOGY_CHANGE, PROPOSAL, LEARNING, FORWARDING, AGREEMENT, TOPOLOGY_CHANGE_ACK = 0x01, 0x02, 0x10, 0x20, 0x40, 0x80
+TOPOLOGY_CHANGE = 0x01
+PROPOSAL = 0x02
+LEARNING = 0x10
+FORWARDING = 0x20
+AGREEMENT = 0x40
+TOPOLOGY_CHANGE_ACK = 0x80
 ROLE, ALTERNATE_OR_BACKUP, ROOT, DESIGNATED = 0x0C, 0x04, 0x08, 0x0C
 """BPDU flags. `ROLE` is the mask of the port role field, and the next three are its values."""
 TIME_UNIT_S = 1 / 256
@@ -58,7 +63,8 @@ def parse(frame: bytes) -> Bpdu:
     data = header.payload[: header.type]
     if header.type > MAX_LENGTH or len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):
         raise Malformed("bpdu", "the frame is not a spanning tree BPDU")
-    kind, body = data[6], data[7:]
+    kind = data[6]
+    body = data[7:]
     if kind not in _BODY_LENGTHS or len(body) < _BODY_LENGTHS[kind]:
         raise Malformed("bpdu", f"unknown type or too short: type {kind} with {len(body)} bytes")
     if kind == TCN:

@@ -11,14 +11,16 @@ ECHO6 = (icmp6.ECHO_REQUEST, icmp6.ECHO_REPLY)
 NEIGHBOR6 = (135, 136)
 SOURCE_ADDRESS, TARGET_ADDRESS = 1, 2
 """Options of neighbor discovery (RFC 4861 4.6.1)."""
-MORE_FRAGMENTS, LATER_OFFSET = 0x2000, 100
+MORE_FRAGMENTS = 0x2000
+LATER_OFFSET = 100
 NO_DATA = tcp.SYN | tcp.FIN | tcp.RST
 SCTP_HEADER = 12
 
 
 def compose(flow: PacketFields, payload: bytes = PAYLOAD) -> bytes:
     """Build a frame with the flow's fields, and with `payload` if the protocol carries one."""
-    kind, data = flow[slot.ETH_TYPE], b""
+    kind = flow[slot.ETH_TYPE]
+    data = b""
     if kind == ETH_IPV4:
         data = _ipv4(flow, payload)
     elif kind == ETH_IPV6:
@@ -37,21 +39,28 @@ def compose(flow: PacketFields, payload: bytes = PAYLOAD) -> bytes:
 
 
 def _ipv4(flow: PacketFields, payload: bytes) -> bytes:
-    src, dst, protocol, fragment = flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO], flow[slot.NW_FRAG]
+    src = flow[slot.NW_SRC]
+    dst = flow[slot.NW_DST]
+    protocol = flow[slot.NW_PROTO]
+    fragment = flow[slot.NW_FRAG]
     at = (MORE_FRAGMENTS if fragment else 0) | (LATER_OFFSET if fragment & slot.FRAG_LATER else 0)
     data = _transport(flow, src, dst, payload)
     return ipv4.build(ipv4.Ipv4(src, dst, protocol, data, flow[slot.NW_TTL], flow[slot.NW_TOS], fragment=at))
 
 
 def _ipv6(flow: PacketFields, payload: bytes) -> bytes:
-    src, dst, protocol = flow[slot.IPV6_SRC], flow[slot.IPV6_DST], flow[slot.NW_PROTO]
+    src = flow[slot.IPV6_SRC]
+    dst = flow[slot.IPV6_DST]
+    protocol = flow[slot.NW_PROTO]
     data = _transport(flow, src, dst, payload)
     return ipv6.build(ipv6.Ipv6(src, dst, protocol, data, flow[slot.NW_TTL], flow[slot.NW_TOS], flow[slot.IPV6_LABEL]))
 
 
 def _transport(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
     """Build the payload of the IP packet. It is empty for a non-first fragment."""
-    protocol, first, second = flow[slot.NW_PROTO], flow[slot.TP_SRC], flow[slot.TP_DST]
+    protocol = flow[slot.NW_PROTO]
+    first = flow[slot.TP_SRC]
+    second = flow[slot.TP_DST]
     if flow[slot.NW_FRAG] & slot.FRAG_LATER:
         return b""
     if protocol == TCP:
@@ -69,7 +78,9 @@ def _transport(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
 
 
 def _icmp6(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
-    kind, code, data = flow[slot.TP_SRC] & 0xFF, flow[slot.TP_DST] & 0xFF, b""
+    kind = flow[slot.TP_SRC] & 0xFF
+    code = flow[slot.TP_DST] & 0xFF
+    data = b""
     if kind in NEIGHBOR6 and not code:
         link_addresses = ((SOURCE_ADDRESS, flow[slot.ARP_SHA]), (TARGET_ADDRESS, flow[slot.ARP_THA]))
         options = tuple((option, mac.to_bytes(6, "big")) for option, mac in link_addresses if mac)

@@ -10,7 +10,9 @@ from pyovn.packet.malformed import Malformed
 PORT = 53
 A, CNAME, PTR, AAAA, ANY = 1, 5, 12, 28, 255
 """Resource record types."""
-RESPONSE, AUTHORITATIVE, RECURSION_DESIRED = 0x8000, 0x0400, 0x0100
+RESPONSE = 0x8000
+AUTHORITATIVE = 0x0400
+RECURSION_DESIRED = 0x0100
 INTERNET = 1
 _HEADER = Struct("!HHHHHH")
 _QUESTION = Struct("!HH")
@@ -110,7 +112,8 @@ def parse_reply(data: bytes) -> Reply:
     if at + _QUESTION.size > len(data):
         raise Malformed("dns", "the question is cut off")
     kind, _ = _QUESTION.unpack_from(data, at)
-    records, at = [], at + _QUESTION.size
+    records = []
+    at = at + _QUESTION.size
     for _ in range(answers + authorities):
         record, at = _record(data, at)
         records.append(record)
@@ -133,7 +136,8 @@ def _record(data: bytes, at: int) -> tuple[Record, int]:
 def _any_name(data: bytes, at: int) -> tuple[str, int]:
     """Parse a possibly compressed name (RFC 1035, 4.1.4). Returns the name and its end offset."""
     labels: list[str] = []
-    end, start = 0, at
+    end = 0
+    start = at
     while at < len(data) and data[at]:
         size = data[at]
         if size >= 0xC0 and at + 1 < len(data):
@@ -141,7 +145,9 @@ def _any_name(data: bytes, at: int) -> tuple[str, int]:
             # Require each pointer to lead to an offset before the labels that were just read, so that pointers cannot form a loop.
             if earlier >= start:
                 raise Malformed("dns", "a compression pointer does not point backwards")
-            end, at, start = end or at + 2, earlier, earlier
+            end = end or at + 2
+            at = earlier
+            start = earlier
         elif size < 64 and at + 1 + size <= len(data):
             labels.append(data[at + 1 : at + 1 + size].decode("ascii", "replace").lower())
             at += 1 + size

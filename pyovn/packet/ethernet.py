@@ -10,7 +10,10 @@ from pyovn.packet.address import parse_mac
 from pyovn.packet.malformed import Malformed
 
 BROADCAST = 0xFFFF_FFFF_FFFF
-TYPE_IPV4, TYPE_ARP, TYPE_VLAN, TYPE_IPV6 = 0x0800, 0x0806, 0x8100, 0x86DD
+TYPE_IPV4 = 0x0800
+TYPE_ARP = 0x0806
+TYPE_VLAN = 0x8100
+TYPE_IPV6 = 0x86DD
 MINIMUM = 60
 """The minimum frame length in bytes, without the FCS. Shorter frames are padded on the wire."""
 
@@ -32,7 +35,8 @@ def parse(frame: bytes) -> Ethernet:
     """Parse a frame; `Malformed` if it is shorter than its header."""
     if len(frame) < 14:
         raise Malformed("ethernet", f"{len(frame)} bytes are too short for an Ethernet header")
-    dst, src = int.from_bytes(frame[:6], "big"), int.from_bytes(frame[6:12], "big")
+    dst = int.from_bytes(frame[:6], "big")
+    src = int.from_bytes(frame[6:12], "big")
     (kind,) = _TYPES.unpack_from(frame, 12)
     if kind != TYPE_VLAN:
         return Ethernet(dst, src, kind, frame[14:])

@@ -17,13 +17,28 @@ PacketFields: TypeAlias = list[int]
 0.
 """
 
-ETH_IPV4, ETH_ARP, ETH_VLAN, ETH_RARP, ETH_IPV6 = 0x0800, 0x0806, 0x8100, 0x8035, 0x86DD
-ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ = 0x8847, 0x8848, 0x88A8
+ETH_IPV4 = 0x0800
+ETH_ARP = 0x0806
+ETH_VLAN = 0x8100
+ETH_RARP = 0x8035
+ETH_IPV6 = 0x86DD
+ETH_MPLS = 0x8847
+ETH_MPLS_MULTICAST = 0x8848
+ETH_QINQ = 0x88A8
 ETH_NONE = 0x05FF
 """The Ethernet type of an 802.3 frame without a SNAP header."""
 
-ICMP, IGMP, TCP, UDP, ICMPV6, SCTP = 1, 2, 6, 17, 58, 132
-_HOP_BY_HOP, _ROUTING, _FRAGMENT, _AUTHENTICATION, _DESTINATION_OPTIONS = 0, 43, 44, 51, 60
+ICMP = 1
+IGMP = 2
+TCP = 6
+UDP = 17
+ICMPV6 = 58
+SCTP = 132
+_HOP_BY_HOP = 0
+_ROUTING = 43
+_FRAGMENT = 44
+_AUTHENTICATION = 51
+_DESTINATION_OPTIONS = 60
 
 _ETHERNET = Struct(">QIH")
 _TAG = Struct(">HH")
@@ -94,7 +109,8 @@ def dissect(frame: bytes, flow: PacketFields, vlan_limit: int = 1) -> Layers:
 
 def _tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
     """Read VLAN tags; returns the start of the payload and its Ethernet type."""
-    at, eth_type = 14, ETH_VLAN
+    at = 14
+    eth_type = ETH_VLAN
     for place in TAGS[:limit]:
         if eth_type not in (ETH_VLAN, ETH_QINQ) or len(frame) < at + 4:
             break
@@ -143,9 +159,11 @@ def _arp(frame: bytes, flow: PacketFields, at: int) -> None:
     hardware, protocol, sizes, sizes_low, op, sha, sha_low, spa, tha, tha_low, tpa = _ARP.unpack_from(frame, at)
     if (hardware, protocol, sizes, sizes_low) != (1, ETH_IPV4, 6, 4):
         return
-    flow[slot.NW_SRC], flow[slot.NW_DST] = spa, tpa
+    flow[slot.NW_SRC] = spa
+    flow[slot.NW_DST] = tpa
     flow[slot.NW_PROTO] = op if op <= 0xFF else 0
-    flow[slot.ARP_SHA], flow[slot.ARP_THA] = sha << 32 | sha_low, tha << 32 | tha_low
+    flow[slot.ARP_SHA] = sha << 32 | sha_low
+    flow[slot.ARP_THA] = tha << 32 | tha_low
 
 
 def _ipv4(frame: bytes, flow: PacketFields, at: int) -> Layers:
@@ -157,8 +175,11 @@ def _ipv4(frame: bytes, flow: PacketFields, at: int) -> Layers:
     end = at + total
     if header < 20 or header > total or end > len(frame):
         return Layers(at)
-    flow[slot.NW_SRC], flow[slot.NW_DST] = src, dst
-    flow[slot.NW_TOS], flow[slot.NW_TTL], flow[slot.NW_PROTO] = tos, ttl, protocol
+    flow[slot.NW_SRC] = src
+    flow[slot.NW_DST] = dst
+    flow[slot.NW_TOS] = tos
+    flow[slot.NW_TTL] = ttl
+    flow[slot.NW_PROTO] = protocol
     if fragment & 0x3FFF:
         if fragment & 0x1FFF:
             flow[slot.NW_FRAG] = slot.FRAG_ANY | slot.FRAG_LATER
@@ -178,13 +199,16 @@ def _ipv6(frame: bytes, flow: PacketFields, at: int) -> Layers:
     end = l4 + length
     if end > len(frame):
         return Layers(at)
-    flow[slot.IPV6_SRC], flow[slot.IPV6_DST] = src << 64 | src_low, dst << 64 | dst_low
+    flow[slot.IPV6_SRC] = src << 64 | src_low
+    flow[slot.IPV6_DST] = dst << 64 | dst_low
     if protocol in _EXTENSIONS:
         l4, protocol, flow[slot.NW_FRAG] = _extensions(frame, l4, end, protocol)
         if l4 < 0:
             return Layers(at)
-    flow[slot.IPV6_LABEL], flow[slot.NW_TOS] = word & 0xFFFFF, word >> 20 & 0xFF
-    flow[slot.NW_TTL], flow[slot.NW_PROTO] = hops, protocol
+    flow[slot.IPV6_LABEL] = word & 0xFFFFF
+    flow[slot.NW_TOS] = word >> 20 & 0xFF
+    flow[slot.NW_TTL] = hops
+    flow[slot.NW_PROTO] = protocol
     if flow[slot.NW_FRAG] & slot.FRAG_LATER:
         return Layers(at, -1, end)
     _transport(frame, flow, l4, end, protocol)
@@ -207,14 +231,16 @@ def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, in
     while protocol in _EXTENSIONS:
         if at + 8 > end:
             return -1, 0, 0
-        following, size = frame[at], _size(protocol, frame[at + 1])
+        following = frame[at]
+        size = _size(protocol, frame[at + 1])
         if protocol == _FRAGMENT:
             offset = int.from_bytes(frame[at + 2 : at + 4], "big")
             if offset & 0xFFF8:
                 return at + 8, _FRAGMENT, slot.FRAG_ANY | slot.FRAG_LATER
             # Do not mark an atomic fragment (offset 0, no more fragments) as a fragment, because it is a whole packet (RFC 6946).
             fragment = slot.FRAG_ANY if offset else fragment
-        at, protocol = at + size, following
+        at = at + size
+        protocol = following
         if at > end:
             return -1, 0, 0
     return at, protocol, fragment
@@ -222,7 +248,8 @@ def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, in
 
 def fragment_header(frame: bytes, layers: Layers) -> int:
     """The offset of an IPv6 packet's fragment header; -1 if it has none."""
-    at, protocol = layers.l3 + 40, frame[layers.l3 + 6]
+    at = layers.l3 + 40
+    protocol = frame[layers.l3 + 6]
     while protocol in _EXTENSIONS and protocol != _FRAGMENT:
         at, protocol = at + _size(protocol, frame[at + 1]), frame[at]
     return at if protocol == _FRAGMENT else -1
@@ -235,7 +262,9 @@ def _transport(frame: bytes, flow: PacketFields, at: int, end: int, protocol: in
         if size >= 20:
             src, dst, flags = _TCP.unpack_from(frame, at)
             if 20 <= (flags >> 12) * 4 <= size:
-                flow[slot.TP_SRC], flow[slot.TP_DST], flow[slot.TCP_FLAGS] = src, dst, flags & 0xFFF
+                flow[slot.TP_SRC] = src
+                flow[slot.TP_DST] = dst
+                flow[slot.TCP_FLAGS] = flags & 0xFFF
     elif protocol == UDP:
         if size >= 8:
             flow[slot.TP_SRC], flow[slot.TP_DST] = _TWO_SHORTS.unpack_from(frame, at)
@@ -257,7 +286,8 @@ def _neighbor(frame: bytes, flow: PacketFields, at: int, end: int) -> None:
     addresses = [0, 0]
     option = at + 16
     while option + 8 <= end:
-        kind, units = frame[option], frame[option + 1]
+        kind = frame[option]
+        units = frame[option + 1]
         if units == 0 or option + units * 8 > end:
             break
         if units == 1 and kind in (1, 2):

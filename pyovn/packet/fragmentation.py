@@ -10,14 +10,18 @@ from pyovn.packet.checksum import checksum
 from pyovn.packet.flow import ETH_IPV4, fragment_header
 from pyovn.packet.packet import Packet
 
-_MORE_4, _HOP_BY_HOP, _ROUTING, _FRAGMENT = 0x2000, 0, 43, 44
+_MORE_4 = 0x2000
+_HOP_BY_HOP = 0
+_ROUTING = 43
+_FRAGMENT = 44
 _IPV4_WORDS = Struct(">6H")
 """The 16-bit words of an IPv4 header that precede the addresses."""
 
 
 def reassemble(fragments: Sequence[Packet]) -> bytes | None:
     """The frame of the whole packet, from all its fragments in order; None if it would be too long."""
-    frame, layers = fragments[0].frame, fragments[0].layers
+    frame = fragments[0].frame
+    layers = fragments[0].layers
     payload = b"".join(map(_payload_of, fragments))
     start = _payload_at(fragments[0])
     if fragments[0].flow[slot.ETH_TYPE] == ETH_IPV4:
@@ -30,7 +34,8 @@ def reassemble(fragments: Sequence[Packet]) -> bytes | None:
 
 def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
     """Split a packet into frames whose IP packets have at most `mtu` bytes. `identification` is only used for IPv6."""
-    frame, (l3, l4, end) = packet.frame, packet.layers
+    frame = packet.frame
+    l3, l4, end = packet.layers
     if end - l3 <= mtu:
         return [frame]
     if packet.flow[slot.ETH_TYPE] == ETH_IPV4:
@@ -38,9 +43,11 @@ def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
         places = ((at, (at - l4) // 8 | _MORE_4 * (at + size < end)) for at in range(l4, end, size))
         return [frame[:l3] + _ipv4(frame[l3:l4], frame[at : min(at + size, end)], word) for at, word in places]
     named_at, length = _next_header_offsets(frame[l3:l4], (_HOP_BY_HOP, _ROUTING))
-    head, start = bytearray(frame[l3 : l3 + length]), l3 + length
+    head = bytearray(frame[l3 : l3 + length])
+    start = l3 + length
     protocol, head[named_at] = head[named_at], _FRAGMENT
-    size, frames = max(8, mtu - length - 8 & ~7), []
+    size = max(8, mtu - length - 8 & ~7)
+    frames = []
     for at in range(start, end, size):
         header = bytes((protocol, 0)) + (at - start | (at + size < end)).to_bytes(2) + identification.to_bytes(4)
         frames.append(frame[:l3] + _ipv6(head, header + frame[at : min(at + size, end)]))
@@ -64,7 +71,8 @@ def _payload_at(part: Packet) -> int:
 
 def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
     """The offset of the IPv6 Next Header field that names the first header not in `skipped`, and the offset of that header."""
-    named_at, at = 6, 40
+    named_at = 6
+    at = 40
     while at < len(head) and head[named_at] in skipped:
         named_at, at = at, at + (head[at + 1] + 1) * 8
     return named_at, at
@@ -72,7 +80,8 @@ def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tup
 
 def _ipv4(head: bytes, payload: bytes, fragment_word: int) -> bytes:
     version, _, identification, _, protocol, _ = _IPV4_WORDS.unpack_from(head)
-    length, rest = len(head) + len(payload), head[_IPV4_WORDS.size :]
+    length = len(head) + len(payload)
+    rest = head[_IPV4_WORDS.size :]
     header_checksum = checksum(rest, version + length + identification + fragment_word + protocol)
     return _IPV4_WORDS.pack(version, length, identification, fragment_word, protocol, header_checksum) + rest + payload
 

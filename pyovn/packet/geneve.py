@@ -11,7 +11,8 @@ from pyovn.packet.malformed import Malformed
 PORT = 6081
 ETHERNET = 0x6558
 """The Geneve protocol type of an encapsulated Ethernet frame."""
-OAM, CRITICAL = 0x80, 0x40
+OAM = 0x80
+CRITICAL = 0x40
 _HEADER = Struct("!BBHI")
 _OPTION = Struct("!HBB")
 

@@ -15,7 +15,10 @@ from pyovn.packet.flow import TCP
 from pyovn.packet.offload import TCP_V4, TCP_V6, Offload
 
 MAX_PACKET_BYTES = 65_535
-_DONT_FRAGMENT, _ACK, _PSH, _CHECKSUM = 0x40, 0x10, 0x08, 16
+_DONT_FRAGMENT = 0x40
+_ACK = 0x10
+_PSH = 0x08
+_CHECKSUM = 16
 
 
 def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
@@ -23,7 +26,8 @@ def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
     merged.
     """
     done: list[tuple[bytes, Offload | None]] = []
-    frames, start = list(received), 0
+    frames = list(received)
+    start = 0
     while start < len(frames):
         at, payload = _offsets(frames[start])
         count = _successive(frames[start:], at, payload) if at else 0
@@ -56,7 +60,8 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
     """Count the leading frames that are consecutive segments with valid checksums and no flags but ACK and PSH. A segment that has PSH, or
     is shorter than the first, ends the run.
     """
-    read, full = _headers(at, payload).unpack_from, len(frames[0])
+    read = _headers(at, payload).unpack_from
+    full = len(frames[0])
     addresses, uncounted = (26, 14) if at == 34 else (22, 54)
     start, _, middle, ends, sequence, acknowledged, _, window, options = read(frames[0])
     count = 0
@@ -78,7 +83,8 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
 
 def _joined(parts: list[bytes], at: int, payload: int) -> tuple[bytes, Offload | None]:
     """Merge segments into one frame with a partial checksum, as a sender with TCP segmentation offload would produce it."""
-    head, is_ipv4 = bytearray(parts[0][:payload]), at == 34
+    head = bytearray(parts[0][:payload])
+    is_ipv4 = at == 34
     length = sum(map(len, parts)) - (len(parts) - 1) * payload - at
     if is_ipv4:
         head[16:18] = (length + 20).to_bytes(2, "big")

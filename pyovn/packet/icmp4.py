@@ -8,7 +8,10 @@ from typing import NamedTuple
 from pyovn.packet.checksum import checksum
 from pyovn.packet.malformed import Malformed
 
-ECHO_REPLY, UNREACHABLE, ECHO_REQUEST, TIME_EXCEEDED = 0, 3, 8, 11
+ECHO_REPLY = 0
+UNREACHABLE = 3
+ECHO_REQUEST = 8
+TIME_EXCEEDED = 11
 _HEADER = Struct("!BBHI")
 
 

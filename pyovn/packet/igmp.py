@@ -10,7 +10,11 @@ from pyovn.packet.checksum import checksum
 from pyovn.packet.malformed import Malformed
 
 PROTOCOL = 2
-QUERY, REPORT_V1, REPORT_V2, LEAVE, REPORT_V3 = 0x11, 0x12, 0x16, 0x17, 0x22
+QUERY = 0x11
+REPORT_V1 = 0x12
+REPORT_V2 = 0x16
+LEAVE = 0x17
+REPORT_V3 = 0x22
 _HEADER = Struct("!BBHI")
 _RECORD = Struct("!BBHI")
 

@@ -18,8 +18,10 @@ SAFE_MTU = 1280
 """The sender's TCP segment size is unknown, so segments are sized for IPv6's minimum MTU."""
 
 _IP_IN_IP = {4: b"\x08\x00", 41: b"\x86\xdd"}
-_VXLAN, _GENEVE_ETHERNET = b"\x08\0\0\0", b"\x65\x58"
-_IPV4, _IPV6 = Struct(">BxH2xHxB2x8s").unpack_from, Struct(">4xHBx32s").unpack_from
+_VXLAN = b"\x08\0\0\0"
+_GENEVE_ETHERNET = b"\x65\x58"
+_IPV4 = Struct(">BxH2xHxB2x8s").unpack_from
+_IPV6 = Struct(">4xHBx32s").unpack_from
 
 
 def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:

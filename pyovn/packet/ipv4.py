@@ -8,7 +8,9 @@ from typing import NamedTuple
 from pyovn.packet.checksum import checksum
 from pyovn.packet.malformed import Malformed
 
-ICMP, TCP, UDP = 1, 6, 17
+ICMP = 1
+TCP = 6
+UDP = 17
 _HEADER = Struct("!BBHHHBBHII")
 
 

@@ -9,13 +9,20 @@ from pyovn.packet import ethernet
 from pyovn.packet.ethernet import Ethernet
 from pyovn.packet.malformed import Malformed
 
-ADDRESS, TYPE = 0x0180_C200_0002, 0x8809
+ADDRESS = 0x0180_C200_0002
+TYPE = 0x8809
 ACTIVITY, TIMEOUT, AGGREGATION, SYNCHRONIZATION, COLLECTING, DISTRIBUTING, DEFAULTED, EXPIRED = (1 << bit for bit in range(8))
 """The bits of a port's state. `TIMEOUT` selects the short timeout."""
 
-_LACP, _MARKER, _VERSION, _LENGTH = 1, 2, 1, 110
-_ACTOR, _PARTNER, _COLLECTOR = b"\1\x14", b"\2\x14", b"\3\x10"
-_MARKER_INFORMATION, _MARKER_RESPONSE = b"\1\x10", b"\2\x10"
+_LACP = 1
+_MARKER = 2
+_VERSION = 1
+_LENGTH = 110
+_ACTOR = b"\1\x14"
+_PARTNER = b"\2\x14"
+_COLLECTOR = b"\3\x10"
+_MARKER_INFORMATION = b"\1\x10"
+_MARKER_RESPONSE = b"\2\x10"
 _INFO = Struct("!2xH6sHHHB3x")
 
 

@@ -30,7 +30,8 @@ def parse_membership(frame: bytes) -> Membership | None:
     """The IGMP or MLD message in a frame; None if there is none, or if it is damaged. Unknown IGMP messages count as queries."""
     flow = empty_flow()
     layers = dissect(frame, flow, vlan_limit=2)
-    data, protocol = frame[layers.l4 : layers.end], (flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
+    data = frame[layers.l4 : layers.end]
+    protocol = (flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
     if layers.l4 < 0:
         return None
     try:
@@ -67,7 +68,8 @@ def _of_mld(data: bytes, source: int) -> Membership:
 
 def _of_records(version: str, records: Sequence[igmp.Record | mld.Record]) -> Membership:
     """A listener that wants any source of a group has joined it."""
-    joins, leaves = [], []
+    joins = []
+    leaves = []
     for kind, group, sources in records:
         if kind in (_IS_EXCLUDE, _TO_EXCLUDE) or (sources and kind in (_IS_INCLUDE, _TO_INCLUDE, _ALLOW)):
             joins.append(group)

@@ -23,17 +23,22 @@ HEADER_SIZE = _HEADER.size
 WHOLE = bytes(HEADER_SIZE)
 """The virtio-net header of a frame without offloads."""
 
-MIN_PAYLOAD, MAX_DATAGRAMS = 8, 128
+MIN_PAYLOAD = 8
+MAX_DATAGRAMS = 128
 
 _NEEDS_CHECKSUM = 1
 _ECN = 0x80
-_GRE, _GRE_CHECKSUM = 47, 0x80
-_FIN_PSH, _CWR = 0x09, 0x80
+_GRE = 47
+_GRE_CHECKSUM = 0x80
+_FIN_PSH = 0x09
+_CWR = 0x80
 CHECKSUM_AT = {TCP: 16, UDP: 6}
 _CRC_AT = 8
 """The offset of SCTP's checksum in its header. No other protocol uses this offset, so it identifies a pending CRC."""
 
-_WORD, _TWO_WORDS, _LONG = Struct(">H"), Struct(">HH"), Struct(">I")
+_WORD = Struct(">H")
+_TWO_WORDS = Struct(">HH")
+_LONG = Struct(">I")
 
 
 class Offload(NamedTuple):
@@ -63,7 +68,8 @@ def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
 def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
     """The offloads in a virtio-net header, and whether the checksum is partial. Cached, because there are few distinct headers."""
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
-    kind, is_open = kind & ~_ECN, bool(flags & _NEEDS_CHECKSUM)
+    kind = kind & ~_ECN
+    is_open = bool(flags & _NEEDS_CHECKSUM)
     if not size or kind not in (TCP_V4, TCP_V6, UDP_SEGMENTS):
         return Offload(start, offset) if is_open else None, is_open
     return Offload(start, CHECKSUM_AT[UDP if kind == UDP_SEGMENTS else TCP], kind, size), is_open
@@ -137,13 +143,16 @@ def _transport_at(frame: bytes, l3: int) -> int:
 
 def _with_outer_headers(segment: bytes, l3: int, number: int) -> bytes:
     """Set lengths and checksums in the outer headers (IP, and UDP or GRE) of the segment with this number."""
-    frame, l4 = bytearray(segment), _transport_at(segment, l3)
+    frame = bytearray(segment)
+    l4 = _transport_at(segment, l3)
     length = len(frame) - l4
     if frame[l3] >> 4 == 6:
-        protocol, addresses = frame[l3 + 6], frame[l3 + 8 : l4]
+        protocol = frame[l3 + 6]
+        addresses = frame[l3 + 8 : l4]
         _WORD.pack_into(frame, l3 + 4, length & 0xFFFF)
     else:
-        protocol, addresses = frame[l3 + 9], frame[l3 + 12 : l3 + 20]
+        protocol = frame[l3 + 9]
+        addresses = frame[l3 + 12 : l3 + 20]
         _TWO_WORDS.pack_into(frame, l3 + 2, (len(frame) - l3) & 0xFFFF, (_WORD.unpack_from(frame, l3 + 4)[0] + number) & 0xFFFF)
         _WORD.pack_into(frame, l3 + 10, checksum(bytes(frame[l3 : l3 + 10] + frame[l3 + 12 : l4])))
     if protocol == UDP:
@@ -191,7 +200,8 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
     """The segments of a long frame, each with `size` bytes of payload; `l3` is the offset of their IP header."""
     l4, offset, kind, size = offload
     payload_at = _payload_at(frame, offload)
-    start, transport = bytearray(frame[:payload_at]), payload_at - l4
+    start = bytearray(frame[:payload_at])
+    transport = payload_at - l4
     _WORD.pack_into(start, l4 + offset, 0)
     is_ipv4 = start[l3] >> 4 != 6
     if is_ipv4:
@@ -207,13 +217,16 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
     if kind == UDP_SEGMENTS:
         _WORD.pack_into(start, l4 + 4, 0)
     else:
-        start[l4 + 4 : l4 + 8], start[l4 + 13] = bytes(4), 0
-    common_sum, segments = pseudo_sum + ones_sum(bytes(start[l4:])), []
+        start[l4 + 4 : l4 + 8] = bytes(4)
+        start[l4 + 13] = 0
+    common_sum = pseudo_sum + ones_sum(bytes(start[l4:]))
+    segments = []
     for number, begin in enumerate(range(payload_at, len(frame), size)[:limit]):
         part = frame[begin : begin + size]
         length = transport + len(part)
         if is_ipv4:
-            total, counted = l4 - l3 + length, (identification + number) & 0xFFFF
+            total = l4 - l3 + length
+            counted = (identification + number) & 0xFFFF
             _TWO_WORDS.pack_into(start, l3 + 2, total, counted)
             _WORD.pack_into(start, l3 + 10, -(network_sum + total + counted) % 0xFFFF)
         else:
@@ -232,7 +245,8 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
 
 def network_at(frame: bytes) -> int:
     """The offset of the IP header, after VLAN tags and MPLS labels."""
-    at, eth_type = 14, int.from_bytes(frame[12:14], "big")
+    at = 14
+    eth_type = int.from_bytes(frame[12:14], "big")
     while eth_type in (ETH_VLAN, ETH_QINQ):
         at, eth_type = at + 4, int.from_bytes(frame[at + 2 : at + 4], "big")
     if eth_type in (ETH_MPLS, ETH_MPLS_MULTICAST):

@@ -77,7 +77,8 @@ class Packet:
 
     def outgoing(self) -> tuple[bytes, Offload | None]:
         """The same as `frame` and `offload`, but cheaper for a packet that is not used again: the result is neither parsed nor kept."""
-        before, offload = self.flow.copy(), self._offload
+        before = self.flow.copy()
+        offload = self._offload
         before[_HEADER_SLOTS] = self._seen
         if before == self.flow:
             return self._frame, offload
@@ -123,8 +124,14 @@ class Packet:
 
     def copy(self) -> Packet:
         other = Packet.__new__(Packet)
-        other._frame, other._layers, other._offload, other._seen = self._frame, self._layers, self._offload, self._seen
-        other.flow, other.vlan_limit, other._inner, other.reassembled = self.flow.copy(), self.vlan_limit, self._inner, self.reassembled
+        other._frame = self._frame
+        other._layers = self._layers
+        other._offload = self._offload
+        other._seen = self._seen
+        other.flow = self.flow.copy()
+        other.vlan_limit = self.vlan_limit
+        other._inner = self._inner
+        other.reassembled = self.reassembled
         return other
 
     def push_vlan(self, tpid: int = ETH_VLAN) -> None:
@@ -141,7 +148,8 @@ class Packet:
 
     def push_mpls(self, eth_type: int) -> None:
         """Push a label after the Ethernet header and its tags."""
-        frame, flow = self.frame, self.flow
+        frame = self.frame
+        flow = self.flow
         at = self._layers.l3
         if at < 14:
             return
@@ -149,7 +157,8 @@ class Packet:
 
     def pop_mpls(self, eth_type: int) -> None:
         """Remove the outermost label, if any; the payload has this Ethernet type."""
-        frame, at = self.frame, self._layers.l3
+        frame = self.frame
+        at = self._layers.l3
         if self.flow[slot.ETH_TYPE] in MPLS_TYPES and len(frame) >= at + 4:
             self._replace(frame[: at - 2] + eth_type.to_bytes(2, "big") + frame[at + 4 :])
 

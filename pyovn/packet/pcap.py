@@ -42,7 +42,8 @@ def parse(data: bytes) -> list[Capture]:
     if order is None:
         raise Malformed("pcap", "not a classic pcap file with microsecond timestamps")
     record = Struct(order + "IIII")
-    captures, at = [], _HEADER_SIZE
+    captures = []
+    at = _HEADER_SIZE
     while at + _RECORD_SIZE <= len(data):
         seconds, microseconds, size, _ = record.unpack_from(data, at)
         at += _RECORD_SIZE + size

@@ -50,7 +50,8 @@ def rewrite(frame: bytes, layers: Layers, before: PacketFields, after: PacketFie
 def _vlan(out: bytearray, before: PacketFields, after: PacketFields) -> bytearray:
     """Add, remove or change VLAN tags; inner ones first, so that offsets stay valid."""
     for place, at in ((slot.VLAN_TCI1, 18), (slot.VLAN_TCI, 14)):
-        old, new = before[place], after[place]
+        old = before[place]
+        new = after[place]
         if old == new:
             continue
         tag = (new & 0xFFFF & ~_dei(out, old, at)).to_bytes(2, "big")
@@ -115,7 +116,8 @@ def _ipv6(out: bytearray, layers: Layers, before: PacketFields, after: PacketFie
 
 def _transport(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, addresses: int, *, is_open: bool) -> None:
     """Write ports and other transport fields; `addresses` is the change of the pseudo-header's sum."""
-    protocol, l4 = before[slot.NW_PROTO], layers.l4
+    protocol = before[slot.NW_PROTO]
+    l4 = layers.l4
     if l4 < 0 or not _is_whole(out, layers, protocol):
         return
     if protocol in (TCP, UDP, SCTP):
@@ -151,14 +153,16 @@ def _fix_sctp(out: bytearray, layers: Layers, before: PacketFields, after: Packe
     """Update SCTP's CRC after a change of ports (RFC 9260, 6.8). A CRC is linear, so XOR it with the CRC of the flipped bits."""
     flipped = (before[slot.TP_SRC] ^ after[slot.TP_SRC]) << 16 | before[slot.TP_DST] ^ after[slot.TP_DST]
     if flipped:
-        l4, size = layers.l4, layers.end - layers.l4
+        l4 = layers.l4
+        size = layers.end - layers.l4
         change = crc32c(flipped.to_bytes(4, "big").ljust(size, b"\0")) ^ crc32c(bytes(size))
         out[l4 + 8 : l4 + 12] = (int.from_bytes(out[l4 + 8 : l4 + 12], "little") ^ change).to_bytes(4, "little")
 
 
 def _neighbor(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields) -> int:
     """Write the target and link-layer addresses of a neighbor discovery message; returns the change of the sum."""
-    at, change = layers.l4 + 8, 0
+    at = layers.l4 + 8
+    change = 0
     if before[slot.TP_SRC] not in (135, 136) or before[slot.TP_DST] or layers.end - at < 16:
         return 0
     change += _store(out, at - 4, 4, before[slot.ND_RESERVED], after[slot.ND_RESERVED])

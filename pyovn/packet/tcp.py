@@ -9,7 +9,12 @@ from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.malformed import Malformed
 
 PROTOCOL = 6
-FIN, SYN, RST, PSH, ACK, URG = 1, 2, 4, 8, 16, 32
+FIN = 1
+SYN = 2
+RST = 4
+PSH = 8
+ACK = 16
+URG = 32
 _HEADER = Struct("!HHIIHHHH")
 
 

@@ -11,7 +11,8 @@ from pyovn.packet.malformed import Malformed
 
 _MIN_MTU_IPV4, _MIN_MTU_IPV6 = 576, 1280
 """The smallest MTU that is reported, which is also the maximum length of an error packet."""
-_DONT_FRAGMENT, _FRAGMENTATION_NEEDED = 0x4000, 4
+_DONT_FRAGMENT = 0x4000
+_FRAGMENTATION_NEEDED = 4
 _ERRORS_IPV4 = (3, 4, 5, 11, 12)
 _GROUP = 1 << 40
 """The bit of an Ethernet address that marks multicast."""

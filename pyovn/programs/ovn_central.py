@@ -68,7 +68,8 @@ def setup(process: Process) -> None:
     process.at_exit.append(databases.close)
     # Refuse conversions, because ovn-northd needs exactly these schemas.
     databases.server.convert = None
-    dbdir, rundir = process.paths.dbdir, process.paths.rundir
+    dbdir = process.paths.dbdir
+    rundir = process.paths.rundir
     try:
         northbound = databases.add_file_of(process.options.last("db-nb-file", f"{dbdir}/ovnnb_db.db"), schema_of(nb))
         southbound = databases.add_file_of(process.options.last("db-sb-file", f"{dbdir}/ovnsb_db.db"), schema_of(sb))

@@ -17,7 +17,8 @@ from pyovn.programs.client.ending import end, entry_point
 def main() -> None:
     """Answer the container runtime that started this process or, without CNI_COMMAND, run the command line."""
     gc.disable()
-    words, host = sys.argv[1:], ThisHost(os.environ)
+    words = sys.argv[1:]
+    host = ThisHost(os.environ)
     if "CNI_COMMAND" in os.environ or not (words or os.isatty(0)):
         end(plugin.run(os.environ, sys.stdin.buffer.read(MAX_BYTES + 1), host, sys.stdout))
     if words in (["-V"], ["--version"]):

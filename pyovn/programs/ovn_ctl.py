@@ -278,7 +278,8 @@ class Control:
         """Make a running server keep its new role when it starts again. Call this before the role changes, so that a failure in between
         cannot make a server that has accepted writes a backup again.
         """
-        daemon, prefix = ovn.server(name, self.settings), f"db-{name}-sync-from"
+        daemon = ovn.server(name, self.settings)
+        prefix = f"db-{name}-sync-from"
         changes_role = (role_of(daemon) == "backup") != is_backup
         options = (f"{prefix}-{part}" for part in ("proto", "addr", "port"))
         values = {option: self.settings[option] if is_backup and option in self.settings.given else "" for option in options}
@@ -312,7 +313,8 @@ class Control:
         """`join`: make this machine an OVN chassis, or change its settings. Starts Open vSwitch and ovn-controller, and waits until the
         chassis is registered.
         """
-        remote, tls_files = "".join(self.settings.words[1:2]), tuple[str, ...]()
+        remote = "".join(self.settings.words[1:2])
+        tls_files = tuple[str, ...]()
         is_token = bool(remote) and ":" not in remote
         check_options("" if is_token else remote, self.settings["encap-ip"], self.settings["encap-type"])
         if (timeout_s := whole_number(self.settings["timeout"], -1)) not in range(86400):

@@ -23,8 +23,10 @@ from pyovn.programs.services.firewall import enable_protocol
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 NAME = "ovs-ctl"
-WAIT, RESTORING = f"other_config:{SwitchSettings.flow_restore_wait}", f"external_ids:{HostIds.ovs_ctl_restores_flows}"
-VSCTL_TIMEOUT_S, MAX_PROBLEMS = 60, 10
+WAIT = f"other_config:{SwitchSettings.flow_restore_wait}"
+RESTORING = f"external_ids:{HostIds.ovs_ctl_restores_flows}"
+VSCTL_TIMEOUT_S = 60
+MAX_PROBLEMS = 10
 COMMANDS = (
     "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports", "record-hostname-if-not-set",
     "hand-over", "enable-protocol", "load-kmod",
@@ -71,7 +73,8 @@ class Control:
         self.place = place
         chosen = settings.chosen((ovs.server(settings, place), ovs.switch(settings, place)))
         named = {daemon.name: daemon for daemon in chosen if settings.is_on(daemon.name)}
-        self.server, self.switch = named.get("ovsdb-server"), named.get("ovs-vswitchd")
+        self.server = named.get("ovsdb-server")
+        self.switch = named.get("ovs-vswitchd")
         self.daemons = list(named.values())
         self._saved = Path(place.run, "saved-flows")
 
@@ -113,7 +116,8 @@ class Control:
 
     def _start_switch(self, switch: Daemon, *, is_restoring: bool, preloaded: service.Preloaded | None = None) -> None:
         """Start ovs-vswitchd and, if `is_restoring`, restore the saved flows."""
-        problems, handover = [], None
+        problems = []
+        handover = None
         try:
             start(switch, self.settings, self.place, preloaded)
             if is_restoring and self._saved.exists():

@@ -42,7 +42,9 @@ class Monitor:
     """A task that keeps strongSwan's configuration in sync with the tunnels in the database."""
 
     def __init__(self, process: Process, store: Store, strongswan: StrongSwan) -> None:
-        self._process, self._store, self._strongswan = process, store, strongswan
+        self._process = process
+        self._store = store
+        self._strongswan = strongswan
         self._name_in = lru_cache(maxsize=MAX_CERTIFICATES)(pki.name_in)
         self._tunnels: list[Tunnel] = []
         self._other_config: dict[str, str] = {}
@@ -61,7 +63,8 @@ class Monitor:
     def _follow(self) -> bool:
         """Apply the database's tunnels to strongSwan, and log new problems; returns whether strongSwan has accepted the configuration."""
         self._other_config = next((row.other_config for row in self._store.rows(vswitch.OpenvSwitch).values()), {})
-        rows, read = sorted(self._store.rows(vswitch.Interface).values(), key=lambda row: row.name), cache(self._read)
+        rows = sorted(self._store.rows(vswitch.Interface).values(), key=lambda row: row.name)
+        read = cache(self._read)
         self._tunnels = [tunnel for row in rows if (tunnel := tunnel_of(row, self._other_config, read))]
         problems = set(self._mistakes())
         try:
@@ -124,10 +127,13 @@ class Monitor:
     def show(self) -> str:
         if not self._tunnels:
             return "No tunnels configured with IPsec"
-        policies, states, active = self._strongswan.selectors("policy"), self._strongswan.selectors("state"), self._strongswan.active()
+        policies = self._strongswan.selectors("policy")
+        states = self._strongswan.selectors("state")
+        active = self._strongswan.active()
         lines = []
         for tunnel in self._tunnels:
-            connection, peer = self._applied.connections.get(tunnel.row.name) if self._applied else None, f" {tunnel.remote_ip}/"
+            connection = self._applied.connections.get(tunnel.row.name) if self._applied else None
+            peer = f" {tunnel.remote_ip}/"
             state = f"INVALID: {tunnel.problem}" if tunnel.problem else "CONFIGURED" if connection else "INIT"
             lines += [f"Interface name: {tunnel.row.name} ({state})", *self._settings(tunnel)]
             lines += ["Kernel policies installed:", *(f"  {line}" for line in policies if peer in line)]
@@ -136,7 +142,9 @@ class Monitor:
         return "".join(f"{line}\n" for line in lines)
 
     def _settings(self, tunnel: Tunnel) -> Iterator[str]:
-        options, other, credentials = tunnel.row.options, self._other_config, tunnel.credentials
+        options = tunnel.row.options
+        other = self._other_config
+        credentials = tunnel.credentials
         values = {
             "Tunnel Type": tunnel.row.type, "Local IP": tunnel.local_ip, "Remote IP": tunnel.remote_ip,
             "SKB mark": SwitchSettings.ipsec_skb_mark(other), "Local cert": SwitchSettings.certificate(other),

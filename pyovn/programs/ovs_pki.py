@@ -81,7 +81,8 @@ def _bits(options: Options) -> int:
 
 def command(options: Options) -> None:
     """Run the command that the operands name."""
-    place, force = Path(options.last("dir", DIRECTORY)), "force" in options
+    place = Path(options.last("dir", DIRECTORY))
+    force = "force" in options
     match options.operands:
         case ("init",):
             pki.make_authorities(place, _bits(options), force=force)

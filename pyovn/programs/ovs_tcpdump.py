@@ -52,7 +52,9 @@ MARK = f"external_ids:{PortIds.ovs_tcpdump}"
 
 def parse(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
     """Split the command line into this program's options and the arguments for tcpdump."""
-    options, others, rest = dict[str, str](), list[str](), iter(words)
+    options = dict[str, str]()
+    others = list[str]()
+    rest = iter(words)
     for word in rest:
         name, equals, value = SHORT.get(word, word).partition("=")
         if name in options:

@@ -136,8 +136,13 @@ def _become(daemon: Daemon, options: Options, env: Mapping[str, str]) -> None:
     paths = paths_of(NAME, env)
     configure_log(log, options, paths)
     wanted = daemon_of(NAME, options, paths)
-    daemon.detach, daemon.chdir, daemon.monitor, daemon.pidfile = wanted.detach, wanted.chdir, wanted.monitor, wanted.pidfile
-    daemon.overwrite_pidfile, daemon.user, daemon.keeps_streams = wanted.overwrite_pidfile, wanted.user, True
+    daemon.detach = wanted.detach
+    daemon.chdir = wanted.chdir
+    daemon.monitor = wanted.monitor
+    daemon.pidfile = wanted.pidfile
+    daemon.overwrite_pidfile = wanted.overwrite_pidfile
+    daemon.user = wanted.user
+    daemon.keeps_streams = True
     start(daemon)
 
 

@@ -34,7 +34,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     data = os.environ.get("OVS_PKGDATADIR") or "/usr/share/openvswitch"
     if [*given.operands] == ["create"]:
         make_folders(folders.dbdir)
-    default_db, default_schema = f"{folders.dbdir}/conf.db", f"{data}/vswitch.ovsschema"
+    default_db = f"{folders.dbdir}/conf.db"
+    default_schema = f"{data}/vswitch.ovsschema"
     invocation = Invocation(
         disk_world(schemas.classes_for), sys.stdout, default_db, default_schema, schemas.schema_of_file, len(given.all("more")),
         given.last("cid", ""), given.last("rbac-role", ""), given.last("election-timer", ""),

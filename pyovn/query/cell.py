@@ -73,7 +73,8 @@ def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
         for reader in kept:
             reader.state = DIRTY
     else:
-        kept, stack = [], [(reader, DIRTY) for reader in changed.readers]
+        kept = []
+        stack = [(reader, DIRTY) for reader in changed.readers]
     while stack:
         cell, state = stack.pop()
         was = cell.state

@@ -150,9 +150,12 @@ class Engine:
             self._feed_table(table, run)
 
     def _feed_table(self, table: type[Any], changes: Iterable[Change]) -> None:
-        rows, indexes, tested = self._rows.setdefault(table, {}), self._indexes.get(table), self._tested.get(table, ())
+        rows = self._rows.setdefault(table, {})
+        indexes = self._indexes.get(table)
+        tested = self._tested.get(table, ())
         for change in changes:
-            ref, new = change.uuid, change.new
+            ref = change.uuid
+            new = change.new
             old = rows.get(ref)
             if new is None:
                 rows.pop(ref, None)
@@ -346,9 +349,11 @@ class Engine:
             if type(value) is GeneratorType:
                 value = tuple(value)
         except Exception as error:
-            state, value = FAILED, _noted(error)
+            state = FAILED
+            value = _noted(error)
         finally:
-            reads, self.reading = tuple(self.reading), outer
+            reads = tuple(self.reading)
+            self.reading = outer
         if self.on_run is not None:
             self.reads += len(reads)
             self.on_run(key[0], key[1:])
@@ -464,7 +469,8 @@ class Engine:
             self._live(declared)
         while self._pending_collections and self._pending_collections[0][0] <= upto and units > 0:
             _, live = heappop(self._pending_collections)
-            live.stirred, before = False, self.looks
+            live.stirred = False
+            before = self.looks
             units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
             pending = live.pending[:units]
             del live.pending[:units]

@@ -198,7 +198,8 @@ class Live:
         if self.counts is not None:
             return self.counts.keys()
         if isinstance(self.declared, Cross):
-            meet, (left, right) = partial(pair_answers, self.declared.function), self.sides
+            meet = partial(pair_answers, self.declared.function)
+            left, right = self.sides
             return [answer for key in left for one in left[key] for other in right.get(key, ()) for answer in meet(one, other)]
         return [answer for units in self.units for unit in units.values() for answer in unit.value or ()]
 
@@ -206,7 +207,8 @@ class Live:
         """The next `take` reports everything as gained."""
         self.taken = None
         if self.counts is None:
-            self.gained, self.lost = list(self.items()), []
+            self.gained = list(self.items())
+            self.lost = []
 
     def take(self) -> Difference[Any]:
         """The answers gained and lost since the last call. The first call reports all as gained."""

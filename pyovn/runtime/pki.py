@@ -159,7 +159,8 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
     """Create a private key and a certificate request. A random id is appended to the common name, unless `is_unique` or the name is too
     long.
     """
-    key, wanted = Path(f"{name}-privkey.pem"), Path(f"{name}-req.pem")
+    key = Path(f"{name}-privkey.pem")
+    wanted = Path(f"{name}-req.pem")
     _free(key, wanted, force=force)
     subject = _subject_of(name)
     with_id = f"{subject} id:{uuid.uuid4()}"
@@ -188,7 +189,8 @@ def authority_of(pki: Path, kind: str) -> Path:
 def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
     """Sign NAME-req.pem with the CA of this kind, and write NAME-cert.pem."""
     authority = authority_of(pki, kind)
-    wanted, certificate = Path(f"{name}-req.pem"), Path(f"{name}-cert.pem")
+    wanted = Path(f"{name}-req.pem")
+    certificate = Path(f"{name}-cert.pem")
     if not wanted.exists():
         raise PkiError(f"{wanted} does not exist")
     _free(certificate, force=force)
@@ -307,7 +309,8 @@ def self_sign(name: str, *, force: bool) -> None:
 
 def verify(name: str, pki: Path, kind: str) -> str:
     """Check that a certificate comes from an authority, and has not been revoked."""
-    ca_cert, file = authority_of(pki, kind) / "cacert.pem", f"{name}-cert.pem"
+    ca_cert = authority_of(pki, kind) / "cacert.pem"
+    file = f"{name}-cert.pem"
     output = openssl("verify", "-CAfile", str(ca_cert), file)
     try:
         revocations = read_revocations(revocation_file(str(ca_cert)))

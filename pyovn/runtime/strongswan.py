@@ -24,7 +24,8 @@ class StrongSwan:
     def __init__(self, root: str, prefix: str, timeout_s: float) -> None:
         self._folder = Path(f"{root}/etc/swanctl")
         self._socket = f"unix://{root}/var/run/charon.vici"
-        self._prefix, self._timeout_s = prefix, timeout_s
+        self._prefix = prefix
+        self._timeout_s = timeout_s
 
     def write(self, files: Mapping[str, str]) -> None:
         """Write these files (by relative path), readable only by their owner, and delete the other files that have the prefix."""

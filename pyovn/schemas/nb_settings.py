@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pyovn.schemas.setting import AGENT, CLIENT, COMPILER, ZONES, Choice, Flag, Number, Settings, Text
 
-_UINT32, _MAX_TUNNEL_KEY = 4294967295, 16777215
+_UINT32 = 4294967295
+_MAX_TUNNEL_KEY = 16777215
 PREFIXES = "prefixes, separated by commas"
 INTERFACE = "the name of a network device"
 ROUTES = ("connected", "connected-as-host", "static", "nat", "lb")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pyovn.schemas.setting import AGENT, COMPILER, ZONES, Choice, Flag, Number, Settings, Text
 
 _UINT32 = 4294967295
-_PORT, _CHASSIS = "a logical port's name", "a chassis' name"
+_PORT = "a logical port's name"
+_CHASSIS = "a chassis' name"
 
 
 class GlobalOptions(Settings, of="SB_Global.options"):

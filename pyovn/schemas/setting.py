@@ -31,7 +31,11 @@ else:
             return cls
 
 
-COMPILER, AGENT, ZONES, SWITCH, CLIENT = "ovn-northd", "ovn-controller", "ovn-ic", "ovs-vswitchd", "ovn-nbctl"
+COMPILER = "ovn-northd"
+AGENT = "ovn-controller"
+ZONES = "ovn-ic"
+SWITCH = "ovs-vswitchd"
+CLIENT = "ovn-nbctl"
 IPSEC = "ovs-monitor-ipsec"
 """The program names that a setting's `readers` can list."""
 
@@ -48,7 +52,9 @@ class Setting(str, Generic[T]):
         cls, key: str, default: T, *, readers: tuple[str, ...] = (COMPILER,), only_here: bool = False
     ) -> Setting[T]:  # fmt: skip
         made = super().__new__(cls, key)
-        made.default, made.readers, made.only_here = default, readers, only_here
+        made.default = default
+        made.readers = readers
+        made.only_here = only_here
         return made
 
     @property
@@ -101,7 +107,8 @@ class Number(Setting[int]):
         """Declare a key; values out of range count as not set."""
         made = super().__new__(cls, key, default, **rest)  # type: ignore[arg-type]
         assert isinstance(made, Number)
-        made.low, made.high = low, high
+        made.low = low
+        made.high = high
         return made
 
     def __call__(self, given: Mapping[str, str]) -> int:
@@ -132,7 +139,8 @@ class Text(Setting[str]):
         """Declare a key; `form` describes its values."""
         made = super().__new__(cls, key, default, **rest)  # type: ignore[arg-type]
         assert isinstance(made, Text)
-        made.form, made.check = form, check
+        made.form = form
+        made.check = check
         return made
 
     def __call__(self, given: Mapping[str, str]) -> str:
@@ -156,7 +164,8 @@ class Choice(Setting[str]):
     def __new__(cls, key: str, *words: str, default: str = "", many: bool = False, **rest: object) -> Choice:
         made = super().__new__(cls, key, default, **rest)  # type: ignore[arg-type]
         assert isinstance(made, Choice)
-        made.words, made.many = words, many
+        made.words = words
+        made.many = many
         return made
 
     def __call__(self, given: Mapping[str, str]) -> str:
@@ -232,11 +241,13 @@ def nearest(settings: type[Settings], key: str) -> Setting[object] | None:
 
 def _is_slip(known: str, typed: str) -> bool:
     """Whether two words differ by one typing error. `-` and `_` count as equal."""
-    known, typed = known.replace("-", "_").lower(), typed.replace("-", "_").lower()
+    known = known.replace("-", "_").lower()
+    typed = typed.replace("-", "_").lower()
     if known == typed:
         return True
     if abs(len(known) - len(typed)) > 1:
         return False
     start = next((at for at, (one, other) in enumerate(zip(known, typed)) if one != other), min(len(known), len(typed)))
-    rest, other = known[start:], typed[start:]
+    rest = known[start:]
+    other = typed[start:]
     return rest[1:] == other[1:] or rest[1:] == other or rest == other[1:] or (rest[:2] == other[1::-1] and rest[2:] == other[2:])

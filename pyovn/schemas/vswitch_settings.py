@@ -5,7 +5,9 @@ from __future__ import annotations
 from pyovn.schemas.setting import AGENT, IPSEC, SWITCH, Choice, Flag, Number, Settings, Text
 
 _UINT32 = 4294967295
-_MAC, _IP, _LIST = "a MAC address", "an IP address", "names, separated by commas"
+_MAC = "a MAC address"
+_IP = "an IP address"
+_LIST = "names, separated by commas"
 _ANY_KEY = "a number, or `flow`"
 
 

@@ -286,4 +286,5 @@ class Datagram(NamedTuple):
     """The ifindex of the receiving device."""
 
 
-make_transmit, make_offloaded_frame = maker(Transmit), maker(OffloadedFrame)
+make_transmit = maker(Transmit)
+make_offloaded_frame = maker(OffloadedFrame)

@@ -202,7 +202,8 @@ class Switch:
         applied.now = now
         bridges.take_changes(applied, self.store)
         if applied.steps is None and self.store.connected and self.leads != (self.store.has_lock and self.may_lead):
-            self.leads, applied.is_outdated = not self.leads, True
+            self.leads = not self.leads
+            applied.is_outdated = True
         if applied.steps is None and applied.is_outdated:
             self._begin_to_configure()
             self._pause_ends = self._pause_ends if self._is_refused else now + REPORT_PAUSE_S
@@ -231,7 +232,8 @@ class Switch:
         revalidator.revalidate(ofproto)
         ofproto.rounds.steps = ofproto.rounds.new_megaflows = None
         interfaces.move_ports(self.applied, datapath)
-        self.applied.ct_limits, self.applied.ct_timeouts = {}, None
+        self.applied.ct_limits = {}
+        self.applied.ct_timeouts = None
         if self.leads:
             ct_zones.configure(self.applied, self.store)
         self._news = True
@@ -318,7 +320,8 @@ class Switch:
             self._expiry_round = rounds.request(ofproto, now, pause_s=EXPIRY_PAUSE_S)
 
     def _expire_samples(self, now: float) -> None:
-        ofproto, observers = self.ofproto, self.ofproto.observers
+        ofproto = self.ofproto
+        observers = self.ofproto.observers
         for exporter in ofproto.exporters.values():
             ofproto.effects += exporter.expire(now)
         for name, agent in ofproto.agents.items():
@@ -350,11 +353,14 @@ class Switch:
         """Write changed status columns and counters to the database, if a report is due."""
         applied = self.applied
         if now >= self._counters_at:
-            self._counters_at, self._has_counted, self._news = now + COUNTERS_INTERVAL_S, True, True
+            self._counters_at = now + COUNTERS_INTERVAL_S
+            self._has_counted = True
+            self._news = True
             self._count(now)
             recount(applied, now)
         if self._pending is not None and self._pending.done:
-            self._is_refused, self._pending = self._pending.error is not None, None
+            self._is_refused = self._pending.error is not None
+            self._pending = None
             if self._is_refused:
                 self._news = True
                 applied.unreported |= {name: None for state in applied.bridges.values() for name in state.ports}

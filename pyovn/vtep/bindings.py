@@ -81,7 +81,8 @@ def conflict(db: Engine, ref: str) -> Iterator[str]:
     row = db.get(sb.PortBinding, ref)
     if row is None or row not in candidates(db, place(row)[0]):
         return
-    (logical, physical), best = place(row), winner(db, *place(row))
+    logical, physical = place(row)
+    best = winner(db, *place(row))
     where = f"logical switch ({logical}), on vtep gateway chassis ({physical}) has already been associated with logical"
     network = datapath(db, logical)
     if network != row.datapath:

@@ -75,7 +75,8 @@ class Gateway(Editor):
         """Remember the names of physical switches with a chassis, so that the chassis can be removed when its switch is deleted."""
         present = {row.name for row in (self.db.get(vtep.PhysicalSwitch, ref) for ref in self.db.every(vtep.PhysicalSwitch)) if row}
         for name in present | set(self.db.every(Seen)):
-            has_chassis, is_known = chassis_named(self.db, name) is not None, self.db.get(Seen, name) is not None
+            has_chassis = chassis_named(self.db, name) is not None
+            is_known = self.db.get(Seen, name) is not None
             if has_chassis and not is_known and name in present:
                 self.db.feed([Fed(Seen, name, None, Seen(name))])
             elif is_known and not has_chassis:

@@ -48,7 +48,8 @@ def hosted(db: Engine, ref: str) -> Iterator[tuple[MacKey, tuple[str, str]]]:
     row = db.get(sb.PortBinding, ref)
     if row is None or row.chassis is None or is_vtep(row):
         return
-    address, network = vxlan_address(db, row.chassis), _network(db, row)
+    address = vxlan_address(db, row.chassis)
+    network = _network(db, row)
     if address and network:
         yield (network, UNKNOWN), (row.logical_port, address)
         for mac in {format_mac(parsed.mac) for parsed in parse_address_lists(row.mac)}:
@@ -93,7 +94,8 @@ def _existing(db: Engine, table: type[vtep.UcastMacsRemote | vtep.McastMacsRemot
 
 def unicast(db: Engine, key: MacKey) -> Iterator[Edit]:
     """Adds the missing Ucast_Macs_Remote rows for a MAC address, one for each VTEP logical switch on its network."""
-    (network, mac), hosts = key, HOSTED(db, key)
+    network, mac = key
+    hosts = HOSTED(db, key)
     for switch in ATTACHED(db, network) if hosts and mac != UNKNOWN else ():
         if not _existing(db, vtep.UcastMacsRemote, mac, switch):
             yield new(vtep.UcastMacsRemote, MAC=mac, logical_switch=switch, locator=locator(db, hosts[0][1]))
@@ -150,7 +152,8 @@ def stale_flooded(db: Engine, ref: str) -> Iterator[Edit]:
 
 def duplicate(db: Engine, key: MacKey) -> Iterator[str]:
     """Yields a log message for each port that has the same MAC address as an earlier port on its logical switch."""
-    (network, mac), (first, *others) = key, HOSTED(db, key) or (("", ""),)
+    network, mac = key
+    first, *others = HOSTED(db, key) or (("", ""),)
     for port, _ in others if mac != UNKNOWN and ATTACHED(db, network) else ():
         yield (
             f"MAC address ({mac}) has already been known to be on logical port ({first[0]}) in the same logical datapath, "

@@ -66,7 +66,8 @@ def members(cls):
 
 def fields(struct):
     """A `Struct`'s fields as parameters. `inspect.signature` would evaluate annotations that may be imported only for type checking."""
-    names, defaults = struct.__struct_fields__, struct.__struct_defaults__
+    names = struct.__struct_fields__
+    defaults = struct.__struct_defaults__
     for name, default in zip(names, (NODEFAULT,) * (len(names) - len(defaults)) + defaults):
         kind = Parameter.POSITIONAL_OR_KEYWORD if name in struct.__match_args__ else Parameter.KEYWORD_ONLY
         yield Parameter(name, kind, default=Parameter.empty if default is NODEFAULT else ...)
@@ -101,11 +102,13 @@ def lines():
 def calls(text):
     """The calls with the most and the fewest arguments that a signature such as `(a, b=..., *, c)` permits, as (positional, keywords)."""
     given = ast.parse(f"def f{text}: pass").body[0].args
-    only, either = [p.arg for p in given.posonlyargs], [p.arg for p in given.args]
+    only = [p.arg for p in given.posonlyargs]
+    either = [p.arg for p in given.args]
     named = [p.arg for p in given.kwonlyargs]
     needed = [p.arg for p, default in zip(given.kwonlyargs, given.kw_defaults) if default is None]
     positional = only + either
-    more, others = ["*"] * 9 * bool(given.vararg), ["any_other"] * bool(given.kwarg)
+    more = ["*"] * 9 * bool(given.vararg)
+    others = ["any_other"] * bool(given.kwarg)
     return [(positional + more, named + others), (only, either + named), (positional[: len(positional) - len(given.defaults)], needed)]
 
 

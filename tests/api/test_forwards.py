@@ -87,8 +87,11 @@ def test_library_user_can_register_a_custom_openflow_message(monkeypatch):
 
 def test_guests_and_nodes_keep_the_attributes_of_earlier_releases():
     net = load('[switch.s]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]\ndhcp = true')
-    a, b, node = net.vms["a"].guest, net.vms["b"].guest, net.nodes["node1"]
-    here, there = int(a.address), int(b.address)
+    a = net.vms["a"].guest
+    b = net.vms["b"].guest
+    node = net.nodes["node1"]
+    here = int(a.address)
+    there = int(b.address)
     assert a.dhcp.lease.interface == a.dhcp() and not node.uplink.dhcp
     a.add_route("10.9.0.0/16", b.address)
     assert (str(a.routes[0][0]), a.next_hop(0x0A090001), a.next_hop(there)) == ("10.9.0.0/16", there, there)
@@ -107,7 +110,8 @@ def test_guests_and_nodes_keep_the_attributes_of_earlier_releases():
 
 
 def test_guests_exchange_frames_through_the_api_of_the_first_release():
-    a, b = Guest("a", 0x020000000001, "left"), Guest("b", 0x020000000002, namespace="right")
+    a = Guest("a", 0x020000000001, "left")
+    b = Guest("b", 0x020000000002, namespace="right")
     for guest, address in ((a, "10.0.0.1/24"), (b, "10.0.0.2/24")):
         guest.up = True
         guest.add_address(address)
@@ -129,7 +133,8 @@ def test_old_tutorial_module_parses_and_runs_a_page():
 def test_the_modules_of_a_moved_package_keep_their_old_names(old, new):
     for found in pkgutil.walk_packages(import_module(new).__path__, f"{new}."):
         if not found.name.endswith("__main__"):
-            module, earlier = import_module(found.name), import_module(old + found.name.removeprefix(new))
+            module = import_module(found.name)
+            earlier = import_module(old + found.name.removeprefix(new))
             assert earlier.__file__ == module.__file__ and (found.ispkg or earlier is module)
     with pytest.raises(ModuleNotFoundError):
         import_module(f"{old}.missing")

@@ -46,7 +46,8 @@ def slots_of_layout_6(now):
 @pytest.mark.parametrize("name", ["network.toml", "network.yaml"])
 def test_stored_topology_and_check_files_load(name):
     net = load(DATA / name)
-    vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
+    vm1 = net.vms["vm1"]
+    vm2 = net.vms["vm2"]
     assert (net.hosts(), vm2.host, vm2.guest.mac, str(vm2.guest.address)) == (["left", "right"], "right", "02:00:00:00:00:50", "10.0.1.50")
     assert vm1.guest.dhcp.lease and "time=20." in vm1.ping(vm2).text
     assert "right" in net.nbctl("list", "Gateway_Chassis") + net.nbctl("list", "Logical_Router")
@@ -83,7 +84,8 @@ def test_established_connection_from_an_old_ebpf_map_accepts_any_tcp_sequence_nu
     for each in unpack(old_slots.converted(b"".join(slots_of_layout_6(0.0))), 0.0):
         entry.add(tracker, each, 0.0)
     for start in range(1000, 9_000_000, 1_000_000):
-        data, acknowledgment = tcp(4, 1, 2, (40000, 80), 16, seq=start, ack=7, size=9), tcp(4, 2, 9, (80, 40000), 16, seq=7, ack=start + 9)
+        data = tcp(4, 1, 2, (40000, 80), 16, seq=start, ack=7, size=9)
+        acknowledgment = tcp(4, 2, 9, (80, 40000), 16, seq=7, ack=start + 9)
         for packet in map(Packet, (data, acknowledgment)):
             track(tracker, packet, Ct(7, nat=Nat("")), 1.0)
             assert packet.flow[slot.CT_STATE] & ESTABLISHED and packet.flow[slot.CT_MARK] == 2
@@ -98,7 +100,9 @@ def test_conntrack_map_keeps_its_name_and_record_size():
 def test_connections_in_the_ebpf_table_of_an_earlier_release_continue(layout, convert, has_windows):
     """Commit bed2a76 encoded layout 5, and 79a55b08 layout 7, after a TCP handshake with SNAT and one UDP datagram."""
     sample = json.loads((DATA / f"layout-{layout}.json").read_text())
-    now, v4, v6 = sample["now"], NETWORK[4], NETWORK[6]
+    now = sample["now"]
+    v4 = NETWORK[4]
+    v6 = NETWORK[6]
     stream, datagram = unpack(convert(bytes.fromhex("".join(sample["slots"]))), now)
     assert (stream.original, stream.reply) == ((7, 4, 6, v4 + 1, v4 + 2, 40000, 80), (7, 4, 6, v4 + 2, v4 + 9, 80, 40000))
     assert (stream.mark, stream.label, stream.assured, round(stream.expires - now)) == (2, 5 << 100 | 3, True, 432000)
@@ -142,7 +146,9 @@ def test_outside_file_of_an_earlier_release_states_the_same_facts(name):
 
 def test_flows_that_an_earlier_release_saved_are_restored_from_their_messages(monkeypatch):
     """`ovs-ctl save-flows` of commit 08fa2767 wrote the sample. Only the flow of OpenFlow 1.0 has no message, and must be parsed."""
-    net, parsed, parse_flow = load("hosts = ['host']"), [], saved_flows.parse_flow
+    net = load("hosts = ['host']")
+    parsed = []
+    parse_flow = saved_flows.parse_flow
 
     def dial(remote, default_port):
         stream = BridgeSocket(net.nodes["host"], remote)
@@ -176,7 +182,8 @@ def test_tunnel_keys_continue_after_the_positions_that_an_earlier_release_stored
     """The sample is a northbound backup of commit 08fa2767, with the positions 3 for datapaths, 2 for the router's ports, and 2 after
     one lap for the switch's ports. The southbound database is new, so each row needs a new key.
     """
-    stored, pair = read_database(nb, str(DATA / "key-positions.db")), Pair()
+    stored = read_database(nb, str(DATA / "key-positions.db"))
+    pair = Pair()
     tables = nb.NBGlobal, nb.LogicalSwitch, nb.LogicalSwitchPort, nb.LogicalRouter, nb.LogicalRouterPort
     pair.load(row for table in tables for row in stored.rows(table).values())
     assert sorted(row.tunnel_key for row in pair.southbound(sb.DatapathBinding)) == [4, 5]

@@ -81,7 +81,8 @@ class Bench:
         return self.client
 
     def run(self, program: str, *words: str, env: Mapping[str, str] | None = None) -> Result:
-        out, err = StringIO(), StringIO()
+        out = StringIO()
+        err = StringIO()
         described = import_module(PROGRAMS[program]).PROGRAM
         status = run(described, list(words), env or {}, out=out, err=err, connect=self.connect, open_switch=open_switch)
         return Result(status, out.getvalue(), err.getvalue())

@@ -10,7 +10,9 @@ import pytest
 from pyovn.cli.client import Target, Unreachable
 from pyovn.programs.client import ctl_client
 
-LEADER, FOLLOWER, CUT_OFF = (True, True), (False, True), (False, False)
+LEADER = (True, True)
+FOLLOWER = (False, True)
+CUT_OFF = (False, False)
 HUNG = None
 
 

@@ -52,7 +52,8 @@ def test_daemon_mode_is_chosen_by_options_and_environment() -> None:
     ],
 )
 def test_unsupported_daemon_options_are_refused(words: list[str], message: str) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     assert run(PROGRAM, words, {}, out=out, err=err) == 1
     assert err.getvalue() == f"ovn-nbctl: {message}\n"
 

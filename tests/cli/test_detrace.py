@@ -43,7 +43,8 @@ TRACE = """\
 
 
 def test_detrace_follows_each_flow_with_the_database_rows_that_its_cookie_identifies():
-    out, err = StringIO(), StringIO()
+    out = StringIO()
+    err = StringIO()
     assert run([], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
     assert (
         out.getvalue()
@@ -63,7 +64,8 @@ def test_detrace_follows_each_flow_with_the_database_rows_that_its_cookie_identi
 
 
 def test_unreachable_database_is_reported_and_the_others_are_used():
-    out, err = StringIO(), StringIO()
+    out = StringIO()
+    err = StringIO()
     assert run(["--ovnnb=unix:gone"], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
     assert "unix:gone: connection refused" in err.getvalue()
     assert "Logical flow" in out.getvalue()

@@ -22,7 +22,8 @@ REMOTES = tuple(f"--{name}-db={SOCKET}" for name in ("ovnnb", "ovnsb", "ic-nb", 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
     """An ovsdb-server with all four databases of the availability zone `az1`."""
-    made, files = Place(tmp_path), []
+    made = Place(tmp_path)
+    files = []
     for module in (nb, sb, ic_nb, ic_sb):
         name = module.SCHEMA
         (tmp_path / f"{name}.ovsschema").write_text(json.dumps(schema_of(module).to_json()))

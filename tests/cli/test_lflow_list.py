@@ -47,6 +47,7 @@ def test_openflow_flows_of_a_logical_flow_are_listed(uuid: str, stats: bool, tex
 def test_unreachable_openflow_switch_only_causes_a_warning() -> None:
     bench = Bench()
     sb = Rows(bench.client, Schema(bench.client.call("get_schema", ["OVN_Southbound"])), {})
-    sb.env, sb.open_switch = {"OVS_RUNDIR": "/nosuch"}, open_switch
+    sb.env = {"OVS_RUNDIR": "/nosuch"}
+    sb.open_switch = open_switch
     assert rules_of(sb, True, False).switch is None
     assert sb.warnings == [("sbctl", "unix:/nosuch/br-int.mgmt: connection failed (No such file or directory)")]

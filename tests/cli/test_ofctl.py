@@ -22,7 +22,8 @@ class BoardSocket:
     """A fake socket to the OpenFlow management interface of the test switch's bridge br0."""
 
     def __init__(self, board: Board, versions: tuple[int, ...]) -> None:
-        self.board, self.connection = board, Connection.accepted(versions)
+        self.board = board
+        self.connection = Connection.accepted(versions)
         self.session = board.switch.attach("br0", self.connection.channel)
         self.connection.receive(None, Opened("test"), 0.0)
 

@@ -164,14 +164,16 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
 @pytest.mark.long
 def test_restore_accepts_the_database_file_of_a_running_server(place):
     assert shown(place, "restore", text=place.run("ovsdb-client", "backup").stdout) == ""
-    file, before = (place.folder / "nb.db").read_text(), shown(place, "dump")
+    file = (place.folder / "nb.db").read_text()
+    before = shown(place, "dump")
     place.run("ovsdb-client", "transact", DELETE)
     assert (shown(place, "restore", text=file), shown(place, "dump")) == ("", before)
 
 
 @pytest.mark.long
 def test_restore_of_an_invalid_backup_leaves_the_database_unchanged(place):
-    backup, before = place.run("ovsdb-client", "backup").stdout, place.run("ovsdb-client", "dump").stdout
+    backup = place.run("ovsdb-client", "backup").stdout
+    before = place.run("ovsdb-client", "dump").stdout
     schema = backup[: backup.rindex("OVSDB JSON")]
     other = place.run("ovsdb-client", "backup", "_Server").stdout
     for text, words in ((backup[:-20], ["--force"]), (schema + "OVSDB", ["--force"]), (schema, []), ("", []), (other, ["--force"])):

@@ -16,7 +16,8 @@ SCHEMA = {
         "b": {"columns": {"y": {"type": "integer"}}},
     },
 }
-U, V = "aaaaaaaa-0000-0000-0000-000000000001", "bbbbbbbb-0000-0000-0000-000000000001"
+U = "aaaaaaaa-0000-0000-0000-000000000001"
+V = "bbbbbbbb-0000-0000-0000-000000000001"
 RECORDS: list[dict[str, Any]] = [
     SCHEMA,
     {"_date": 1700000000123, "a": {U: {"name": "foo bar"}}},

@@ -144,7 +144,8 @@ def test_misbehaving_client_does_not_affect_other_ovsdb_clients(place: Place) ->
 
 
 def test_string_of_50_mb_does_not_affect_other_clients(place: Place) -> None:
-    good, bad = client(place), raw(place)
+    good = client(place)
+    bad = raw(place)
     start = json.dumps({"id": 1, "method": "transact", "params": [NB, insert("Logical_Switch", name="NAME")]}).encode()
     head, tail = start.split(b"NAME")
     bad.sendall(head)
@@ -158,7 +159,8 @@ def test_string_of_50_mb_does_not_affect_other_clients(place: Place) -> None:
 
 
 def test_wait_operation_of_one_client_completes_when_another_client_commits(place: Place) -> None:
-    waiting, other = client(place), client(place)
+    waiting = client(place)
+    other = client(place)
     wait = {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "x"}]}
     waiting._send({"id": 0, "method": "transact", "params": [NB, wait]})
     other.call("transact", [NB, insert("Logical_Switch", name="x")])

@@ -29,7 +29,8 @@ def test_nbctl_problems_names_each_invalid_row_its_error_and_a_fix() -> None:
 
 
 def test_problems_lists_the_rows_that_northd_could_not_write() -> None:
-    bench, line = Bench(), "southbound database: the new DNS is left out: constraint violation"
+    bench = Bench()
+    line = "southbound database: the new DNS is left out: constraint violation"
     bench.run("ovn-nbctl", "set", "NB_Global", ".", f'external_ids:ovn-left-out="{line}"')
     assert bench.run("ovn-nbctl", "problems") == Result(0, f"{line}\n", "")
 
@@ -97,7 +98,8 @@ def test_show_mentions_problems_only_on_a_terminal() -> None:
     plain = bench.run("ovn-nbctl", "show")
     bench.run("ovn-nbctl", "set", "NB_Global", ".", "external_ids:ovn-problem-count=2", "external_ids:ovn-problems='hv1: no bridge'")
     assert bench.run("ovn-nbctl", "show") == plain
-    out, err = StringIO(), Terminal()
+    out = StringIO()
+    err = Terminal()
     assert nbctl.run(["show"], {}, out=out, err=err, connect=bench.connect) == 0
     assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` lists them\n")
 
@@ -106,7 +108,8 @@ def test_healthy_network_is_reported_only_on_a_terminal() -> None:
     bench = Databases(ROUTED).bench
     plain = bench.run("ovn-nbctl", "problems")
     assert (plain.out, plain.err) == ("", "")
-    out, err = StringIO(), Terminal()
+    out = StringIO()
+    err = Terminal()
     assert nbctl.run(["problems"], {}, out=out, err=err, connect=bench.connect) == 0
     assert (out.getvalue(), err.getvalue()) == ("", "No problems found.\n")
 

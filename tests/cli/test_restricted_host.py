@@ -42,7 +42,8 @@ def plug(place, port):
 
 
 def start(place, port):
-    central, host = certify(place.folder, "central"), certify(place.folder, "host1")
+    central = certify(place.folder, "central")
+    host = certify(place.folder, "host1")
     identity = (f"--private-key={central.private_key}", f"--certificate={central.certificate}", f"--ca-cert={host.certificate}")
     assert place.start("ovn-central", *identity).returncode == 0
     must(place, f"ovn-sbctl set-connection role=ovn-controller pssl:{port}:127.0.0.1")

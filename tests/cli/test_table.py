@@ -9,7 +9,8 @@ from pyovn.cli.table import Cell, Grid, Style, render
 FIRST = [Cell("sw", "sw", "sw"), Cell("[1, 2]", "1 2", ["set", [1, 2]])]
 SECOND = [Cell('""', "", ""), Cell("[]", "", ["set", []])]
 GRID = Grid(["name", "tags"], [FIRST, SECOND])
-NAME, TAGS = f"{'name':<20}: ", f"{'tags':<20}: "
+NAME = f"{'name':<20}: "
+TAGS = f"{'tags':<20}: "
 
 
 @pytest.mark.parametrize(

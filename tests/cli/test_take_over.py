@@ -12,7 +12,8 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 SOCKET = "unix:db.sock"
-DATABASE, WAIT = f"--db={SOCKET}", ("--wait=sb", f"--timeout={PATIENCE_S}")
+DATABASE = f"--db={SOCKET}"
+WAIT = ("--wait=sb", f"--timeout={PATIENCE_S}")
 
 
 def newer_schema():

@@ -33,7 +33,8 @@ FAULTS = [
 
 @pytest.mark.parametrize(("argv", "message"), FAULTS)
 def test_invalid_ovn_trace_arguments_get_an_error(argv: list[str], message: str) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect) == 1
     assert (out.getvalue(), err.getvalue()) == ("", message)
 
@@ -48,7 +49,8 @@ def test_options_may_follow_the_microflow() -> None:
 
 
 def test_ovn_trace_reports_an_unknown_inport() -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     assert run(["ls1", 'inport=="nosuch"'], {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == "microflow does not specify ingress port"
     assert err.getvalue() == "ovn-trace: nosuch: unknown logical port\n"
@@ -61,7 +63,8 @@ def test_default_remote_follows_the_run_directory() -> None:
 
 def test_daemon_answers_trace_requests_and_exits(tmp_path: Path) -> None:
     """No database runs, so a valid request reports the connection failure. A request with other than output options is refused."""
-    socket, pidfile = tmp_path / "trace.ctl", tmp_path / "pid"
+    socket = tmp_path / "trace.ctl"
+    pidfile = tmp_path / "pid"
     daemon = [sys.executable, "-m", "pyovn.programs.ovn_trace", "--detach", f"--unixctl={socket}", f"--pidfile={pidfile}"]
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_LOGDIR": str(tmp_path)}
     assert subprocess.run([*daemon, f"--db=unix:{tmp_path}/none"], env=environment, cwd=ROOT, timeout=120, check=False).returncode == 0

@@ -15,7 +15,8 @@ from tests.runtime.processes import Place
 
 class Central:
     def __init__(self, place, capsys):
-        self.place, self.capsys = place, capsys
+        self.place = place
+        self.capsys = capsys
 
     def nbctl(self, line):
         out = io.StringIO()
@@ -31,7 +32,8 @@ class Central:
         return json.loads(self.undo("--json", "--all"))
 
     def undo(self, *words, status=0):
-        found, text = undo.main(words), "".join(self.capsys.readouterr())
+        found = undo.main(words)
+        text = "".join(self.capsys.readouterr())
         assert found == status, text
         return text
 
@@ -83,7 +85,8 @@ def test_undo_keeps_later_commits_and_does_not_decrease_nb_cfg(central):
 
 
 def test_undo_refuses_a_conflict_and_names_the_later_commit(central):
-    first, second = central.commit("ls-add web"), central.commit("lsp-add web vm1")
+    first = central.commit("ls-add web")
+    second = central.commit("lsp-add web vm1")
     before = central.rows()
     text = central.undo(first, status=1)
     assert f"ports of Logical_Switch web has changed since {first}" in text
@@ -110,7 +113,8 @@ def test_undo_refuses_to_restore_a_row_whose_name_is_in_use_again(central):
 )  # fmt: skip
 def test_undo_does_not_duplicate_rows_without_a_unique_index(central, made, deleted, later, said):
     central.commit(made)
-    first, second = central.commit(deleted), central.commit(later)
+    first = central.commit(deleted)
+    second = central.commit(later)
     assert said in central.undo(first, status=1)
     assert "Reverted" in central.undo(first, second)
 
@@ -151,7 +155,8 @@ def test_undoing_all_later_commits_restores_the_earlier_rows(central, seed):
     lines = [dice.choice(LINES).format(dice.randrange(2), dice.randrange(2)) for _ in range(60)]
     for line in lines[:30]:
         central.nbctl(line)
-    before, first = central.rows(), central.commit("ls-add first")
+    before = central.rows()
+    first = central.commit("ls-add first")
     for line in lines[30:]:
         central.nbctl(line)
     central.undo(f"{first}..")

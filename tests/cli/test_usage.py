@@ -55,6 +55,7 @@ def test_hard_coded_schema_versions_match_the_schema_modules() -> None:
 
 
 def test_lrp_add_with_may_exist_names_the_port_of_an_invalid_network() -> None:
-    bench, command = Bench(), ("lrp-add", "r0", "rp", "00:00:00:00:00:01")
+    bench = Bench()
+    command = ("lrp-add", "r0", "rp", "00:00:00:00:00:01")
     bench.run("ovn-nbctl", "lr-add", "r0", "--", *command, "10.0.0.1/24")
     assert bench.run("ovn-nbctl", "--may-exist", *command, "nope").err == "ovn-nbctl: rp: invalid network address: nope\n"

@@ -59,7 +59,8 @@ class Deployment:
 
     def boot(self, name):
         """Start a machine, and connect its two NICs to the Ethernet."""
-        machine, number = self[name], name.removeprefix("host")
+        machine = self[name]
+        number = name.removeprefix("host")
         machine.boot()
         for nic in (0, 1):
             peer = f"name eth{nic} address 02:00:00:01:0{nic}:0{number} netns {machine.pid}"

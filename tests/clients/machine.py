@@ -66,7 +66,10 @@ class Machine:
     """A machine on an overlay file system. `lower` is its root from `roots.root`; its changes are written to `folder`."""
 
     def __init__(self, lower, folder, package, name="host1"):
-        self._lower, self._folder, self._package, self.name = lower, folder, package, name
+        self._lower = lower
+        self._folder = folder
+        self._package = package
+        self.name = name
         self._cgroup = own_cgroup() / f"pyovn-client-{os.getpid()}-{name}"
         self._unshare = self._init = None
 

@@ -22,8 +22,11 @@ LAYER = Layer(
     """,
     "/usr/bin/python3 -m pip download -q --dest wheels pip setuptools wheel msgspec h11 PyYAML uv",
 )
-INSTALL, BACKUP, UPGRADE = "docs/guides/install.md", "docs/guides/backup.md", "docs/guides/upgrade.md"
-MIGRATE, UNINSTALL = "docs/guides/migrate.md", "docs/guides/uninstall.md"
+INSTALL = "docs/guides/install.md"
+BACKUP = "docs/guides/backup.md"
+UPGRADE = "docs/guides/upgrade.md"
+MIGRATE = "docs/guides/migrate.md"
+UNINSTALL = "docs/guides/uninstall.md"
 SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml", "README.md", "LICENSE", "NOTICE")
 COMPILATION_S = 1800
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"

@@ -22,8 +22,11 @@ LAYER = Layer(
     "life", f"""{APT} nftables\necho 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended"""
 )
 EARLIER_RELEASE = "bed2a76"
-TLS, REPLACE, BACKUP = "docs/guides/tls.md", "docs/guides/replace-host.md", "docs/guides/backup.md"
-UPGRADE, UNINSTALL = "docs/guides/upgrade.md", "docs/guides/uninstall.md"
+TLS = "docs/guides/tls.md"
+REPLACE = "docs/guides/replace-host.md"
+BACKUP = "docs/guides/backup.md"
+UPGRADE = "docs/guides/upgrade.md"
+UNINSTALL = "docs/guides/uninstall.md"
 INSTALL = "apt-get install ./dist/pyovn_*.deb"
 CHASSIS = "ovn-sbctl --bare --columns=hostname list Chassis | sort | xargs"
 CONNECTIONS = "grep -c 'ssl:.*: connected' /var/log/ovn/ovn-controller.log"
@@ -58,7 +61,8 @@ def earlier_package(package, tmp_path_factory):
 @pytest.fixture
 def site(package, earlier_package, tmp_path):
     with closing(Deployment(root(test_podman.LAYER, LAYER), tmp_path, package, 3)) as made:
-        made.package, made.earlier_package = package, earlier_package
+        made.package = package
+        made.earlier_package = earlier_package
         for name in made.machines:
             made.boot(name)
         made.untouched = made["host1"].sh(KERNEL)

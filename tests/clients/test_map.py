@@ -16,7 +16,8 @@ from tests.diagnostics.why.test_processes import Central
 from tests.leftovers import children
 from tests.waiting import eventually
 
-TENANTS, HOSTS = 1000, 50
+TENANTS = 1000
+HOSTS = 50
 
 
 def cpu_s(pid):

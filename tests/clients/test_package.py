@@ -89,7 +89,8 @@ def test_systemd_alone_supervises_the_daemons_through_restarts_and_a_backup_rest
     assert "now runs without --remote=ptcp:6641" in machine.sh("ovn-ctl --enable start_northd 2>&1; ovn-ctl --enable join")
     assert_supervised_by_systemd_alone(machine)
 
-    before, chassis = processes(machine), machine.sh("ovn-sbctl --columns=_uuid list Chassis")
+    before = processes(machine)
+    chassis = machine.sh("ovn-sbctl --columns=_uuid list Chassis")
     refused = machine.run("ovn-ctl restart_northd --db-sb-create-insecure-remote=yes")
     assert refused.returncode == 1 and "/etc/default/ovn-central" in refused.stderr and processes(machine) == before
     machine.sh("ovn-ctl restart_sb_ovsdb; ovn-ctl stop_northd; ovn-ctl start_northd; ovn-ctl restart_controller; ovs-ctl restart")

@@ -31,7 +31,8 @@ systemd-run ip netns exec outside busybox httpd -f -h /root/rootfs/www
 systemd-run ip netns exec outside python3 /root/name_server.py
 """
 """A script that creates a neighbor with a web server and a name server, and without a route to the containers."""
-RUN, GET = "podman run --rm --network net0 busybox", "timeout 10 busybox wget -q -O -"
+RUN = "podman run --rm --network net0 busybox"
+GET = "timeout 10 busybox wget -q -O -"
 
 
 def follow(machine, heading):

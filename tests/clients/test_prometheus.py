@@ -20,8 +20,10 @@ RULES_FILE = ROOT / "pyovn/diagnostics/monitoring/alerts.yml"
 RULES = {rule["alert"]: rule for group in yaml.safe_load(RULES_FILE.read_text())["groups"] for rule in group["rules"]}
 
 NORTH, SOUTH = (f'ovn_configuration_number{{at="{place}bound"}}' for place in ("north", "south"))
-CHASSIS, DAEMON = 'ovn_chassis_configuration_number{chassis="host1"}', 'ovn_daemon_up{daemon="ovn-northd"}'
-ZONE, MONTH_S = "ovs_conntrack_zone", 30 * 86400
+CHASSIS = 'ovn_chassis_configuration_number{chassis="host1"}'
+DAEMON = 'ovn_daemon_up{daemon="ovn-northd"}'
+ZONE = "ovs_conntrack_zone"
+MONTH_S = 30 * 86400
 CASES = {
     "OvnMetricsMissing": ({"up": "0x20"}, {"up": "1x17 0 0 0"}),
     "OvnCollectorFailing": ({"ovn_collector_success": "0x20"}, {"ovn_collector_success": "1x10 0x9"}),

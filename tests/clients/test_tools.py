@@ -49,7 +49,8 @@ def node(checkout, tools_package):  # noqa: F811
 def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with_debians_daemons(node):
     node.sh(DEBIAN + NETWORK)
     node.until("ovn-nbctl --wait=hv --timeout=5 sync && test $(ovn-sbctl --bare --columns=up find Port_Binding up=true | wc -w) -ge 4")
-    programs, processes = set(node.sh(PROGRAMS).split()), node.sh(PROCESSES)
+    programs = set(node.sh(PROGRAMS).split())
+    processes = node.sh(PROCESSES)
     with_apt, with_pipx, with_uv = blocks(INSTALL, "Only the tools")
     assert with_pipx.strip() in (ROOT / "README.md").read_text()
     for install, command, remove, lines in (
@@ -68,7 +69,8 @@ def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with
 
 
 def test_the_two_packages_are_installed_and_removed_in_any_order(node):
-    tools, full = f"{APT} ./dist/pyovn-tools_*.deb", f"{APT} ./dist/pyovn_*.deb"
+    tools = f"{APT} ./dist/pyovn-tools_*.deb"
+    full = f"{APT} ./dist/pyovn_*.deb"
     for step, running in (
         (tools, "pyovn-tools"), ("dpkg --install dist/pyovn-tools_*.deb", "pyovn-tools"), (full, "pyovn"),
         ("apt-get remove pyovn-tools", "pyovn"), (tools, "pyovn"), ("apt-get purge pyovn", "pyovn-tools"),

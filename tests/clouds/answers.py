@@ -23,7 +23,8 @@ def refuse(target):
 
 def question_of(probe):
     """The arguments of `pyovn why` for a probe."""
-    sender, source = probe["port"], probe.get("source")
+    sender = probe["port"]
+    source = probe.get("source")
     if sender == "internet":
         sender = source or (UPLINK6 if ":" in probe["destination"] else UPLINK)
     elif source:
@@ -39,7 +40,8 @@ def probes_in(directory):
 
 def compare(directory, probe):
     """One of `RESULTS` for the answer to a probe, and a description of both."""
-    output, words = StringIO(), [f"--nb={directory}/databases/{probe['databases']}", "--no-preview", *question_of(probe).split()]
+    output = StringIO()
+    words = [f"--nb={directory}/databases/{probe['databases']}", "--no-preview", *question_of(probe).split()]
     status = ask.run(words, {}, out=output, err=output, connect=refuse, host=ThisHost())
     verdict = output.getvalue().partition("\n")[0]
     description = f"databases/{probe['databases']}: {question_of(probe)} {'passes' if probe['passes'] else 'fails'}; {verdict}"

@@ -10,15 +10,22 @@ import struct
 import sys
 import threading
 
-TCP_PORTS, UDP_PORTS = (22, 80, 443, 5432, 8080, 8081), (53, 5000, 5001)
+TCP_PORTS = (22, 80, 443, 5432, 8080, 8081)
+UDP_PORTS = (53, 5000, 5001)
 DOWNLOAD_SIZE = 2_000_000
 MAX_DATAGRAM = 70_000
 
 _IP_PKTINFO = 8
-_SOL_PACKET, _PACKET_AUXDATA, _HAS_TAG, _ETH_P_ALL = 263, 8, 16, 3
-_TUNSETIFF, _TAP_WITHOUT_HEADER = 0x400454CA, 0x1002
+_SOL_PACKET = 263
+_PACKET_AUXDATA = 8
+_HAS_TAG = 16
+_ETH_P_ALL = 3
+_TUNSETIFF = 0x400454CA
+_TAP_WITHOUT_HEADER = 0x1002
 _BFD = struct.Struct("!4B5I")
-_BFD_INIT, _BFD_UP, _BFD_POLL = 2, 3, 0x20
+_BFD_INIT = 2
+_BFD_UP = 3
+_BFD_POLL = 0x20
 _DBUS_ANSWERS = {b"AUTH": b"REJECTED EXTERNAL", b"NEGOTIATE_UNIX_FD": b"AGREE_UNIX_FD"}
 _DBUS_REPLY = b"l\2\1\1" + struct.pack("<III", 0, 1, 8) + b"\5\1u\0"
 """A reply without a body, up to the serial number of its call."""

@@ -25,7 +25,8 @@ class Machine:
     """
 
     def __init__(self, parent, name, process=None):
-        self.name, self.directory = name, parent / name
+        self.name = name
+        self.directory = parent / name
         self.port = "internet"
         """The name by which `pyovn why` knows the machine: its logical port, if it has one."""
         self.environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{SYSTEM_PATH}"}

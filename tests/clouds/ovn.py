@@ -7,7 +7,8 @@ from tests.clouds.machines import Machine
 from tests.waiting import PATIENCE_S
 
 CENTRAL = "10.255.0.254"
-NORTHBOUND, SOUTHBOUND = f"tcp:{CENTRAL}:6641", f"tcp:{CENTRAL}:6642"
+NORTHBOUND = f"tcp:{CENTRAL}:6641"
+SOUTHBOUND = f"tcp:{CENTRAL}:6642"
 _COMPLAINT = re.compile(r"^.*\|(?:WARN|ERR|EMER)\|.*$|^Traceback.*$", re.MULTILINE)
 _OF_A_BUSY_MACHINE = re.compile(r"\|timeval\|")
 

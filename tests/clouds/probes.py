@@ -138,7 +138,8 @@ def resolve(machine, server, name, kind="A"):
 
 def announce(machine, address, *, is_rarp=False):
     """Send gratuitous ARP, as keepalived does, or RARP, as QEMU does after a migration."""
-    mac, ip = bytes.fromhex(machine.sh("cat /sys/class/net/eth0/address").replace(":", "")), socket.inet_aton(address)
+    mac = bytes.fromhex(machine.sh("cat /sys/class/net/eth0/address").replace(":", ""))
+    ip = socket.inet_aton(address)
     header = struct.pack("!HHHBBH", 0x8035 if is_rarp else 0x806, 1, 0x800, 6, 4, 3 if is_rarp else 1)
     with machine.socket(socket.AF_PACKET, socket.SOCK_RAW) as sock:
         for _ in range(3):
@@ -150,7 +151,8 @@ class Pulse:
     """Calls `attempt` again and again from another thread, and keeps the times at which it has succeeded."""
 
     def __init__(self, name, attempt, interval_s):
-        self.name, self.answered_at = name, []
+        self.name = name
+        self.answered_at = []
         self.error = None
         """The error that has ended the attempts."""
         self._is_stopped = threading.Event()
@@ -167,7 +169,8 @@ class Pulse:
 
     def await_answer(self):
         """Wait for another answer, which a broken connection cannot get."""
-        count, end = len(self.answered_at), time.monotonic() + PATIENCE_S
+        count = len(self.answered_at)
+        end = time.monotonic() + PATIENCE_S
         while len(self.answered_at) == count:
             assert self.error is None and time.monotonic() < end, f"{self.name}: {self.error or 'no answer'}"
             time.sleep(0.05)

@@ -30,7 +30,9 @@ class Operator:
     """Diagnoses on the machine `home`, and runs the cloud's commands with the function `run`."""
 
     def __init__(self, site, home, run):
-        self.site, self.home, self._run = site, home, run
+        self.site = site
+        self.home = home
+        self._run = run
         self.watched = {}
         """The machines between which probes are sent before and after a fix, each with its addresses."""
 

@@ -36,7 +36,8 @@ class Site:
         """The machine with the databases: it has `databases`, the paths of their files, and `sync()`."""
         self.collect = self._read_databases
         """The function that returns the name and the content of each database file, for the record."""
-        self._copies, self._copied = 0, None
+        self._copies = 0
+        self._copied = None
         self.outside = self.add(Machine(directory, "outside"))
         self.fabric.connect(self.outside, "public", f"{UPLINK}/24", f"{UPLINK6}/64")
         self.outside.sh(f"ip address add {WORLD} dev lo; ip address add {WORLD6} dev lo")
@@ -91,7 +92,8 @@ class Site:
         """Copy the database files if they have changed. Returns the name of the latest copy."""
         state = [(file.stat().st_size, file.stat().st_mtime_ns) for file in self.central.databases]
         if state != self._copied:
-            self._copies, self._copied = self._copies + 1, state
+            self._copies = self._copies + 1
+            self._copied = state
             place = self.directory / "databases" / str(self._copies)
             place.mkdir(parents=True)
             for name, content in self.collect().items():

@@ -15,9 +15,15 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs tests/clouds/frr/install.sh")
 
 GUIDE = "docs/guides/bgp.md"
-GATEWAY, FLOATING_IP, VIP = "172.24.4.10", "203.0.113.5", "203.0.113.80"
-VM, VM_MAC, SERVER, SERVER_MAC = "10.0.0.5", "02:00:00:00:01:05", "10.0.0.200", "02:00:00:00:02:00"
-HOST, VTEP = "192.168.1.1", "192.168.1.100"
+GATEWAY = "172.24.4.10"
+FLOATING_IP = "203.0.113.5"
+VIP = "203.0.113.80"
+VM = "10.0.0.5"
+VM_MAC = "02:00:00:00:01:05"
+SERVER = "10.0.0.200"
+SERVER_MAC = "02:00:00:00:02:00"
+HOST = "192.168.1.1"
+VTEP = "192.168.1.100"
 SESSION = "no bgp ebgp-requires-policy\nno bgp network import-check\nneighbor {0} remote-as external\nneighbor {0} timers connect 2"
 
 
@@ -25,7 +31,8 @@ SESSION = "no bgp ebgp-requires-policy\nno bgp network import-check\nneighbor {0
 def cloud(site):
     """One host with FRR, and a VM on the logical switch `net0`."""
     central = site.central = site.add(Central(site.directory, site.fabric))
-    host, vm = site.add(Host(site.directory, site.fabric, 1)), site.add(Machine(site.directory, "vm1"))
+    host = site.add(Host(site.directory, site.fabric, 1))
+    vm = site.add(Machine(site.directory, "vm1"))
     vm.port = "vm1"
     central.nbctl(f"ls-add net0 -- lsp-add net0 vm1 -- lsp-set-addresses vm1 '{VM_MAC} {VM}'")
     host.sh(f"ip link add vm1 up type veth peer name eth0 address {VM_MAC} netns vm1")

@@ -15,7 +15,8 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE")
 
 WORLDS = WORLD, WORLD6
-EXTERNAL_IP, EGRESS_IP = "203.0.113.80", "172.24.4.200"
+EXTERNAL_IP = "203.0.113.80"
+EGRESS_IP = "172.24.4.200"
 
 
 @pytest.fixture(scope="module")
@@ -137,7 +138,8 @@ def test_normal_start_logs_no_warning_and_doctor_agrees(cloud, shop):
 
 def test_udp_clients_follow_a_replaced_backend(site, cloud, near):
     app = f"dns-{near.node}"
-    old, service = cloud.pod(f"shop/old-{app}", near.node, app=app), cloud.service(f"shop/{app}", app)
+    old = cloud.pod(f"shop/old-{app}", near.node, app=app)
+    service = cloud.service(f"shop/{app}", app)
     paths = [(client, service.addresses[0], "udp/53") for client in (near.client, near.far_client, near.node)]
     paths.append((site.outside, near.node.addresses[0], service.udp_node_port))
     with contextlib.ExitStack() as stack:

@@ -105,10 +105,8 @@ def test_service_lacks_the_port(shop, operator):
 
 def test_interface_belongs_to_an_earlier_pod(cloud, shop, operator):
     interface = f"$(ovs-vsctl --bare --columns=name find Interface external_ids:iface-id={shop.web.port})"
-    asked, mistake = (
-        Connection(shop.app, shop.web.addresses[0], "tcp/80"),
-        f"ovs-vsctl set Interface {interface} external_ids:iface-id-ver=old",
-    )
+    asked = Connection(shop.app, shop.web.addresses[0], "tcp/80")
+    mistake = f"ovs-vsctl set Interface {interface} external_ids:iface-id-ver=old"
     operator.repair_host(asked, cloud.nodes[0], mistake, "shop/app shop/web tcp/80", "shop/web is not bound")
 
 

@@ -42,9 +42,11 @@ def test_default_network_runs_on_the_module(site, cloud, stranger):
 
 @pytest.mark.parametrize("topology", SUBNETS)
 def test_user_defined_network_has_services_and_egress_and_is_isolated(site, cloud, stranger, topology):
-    [node], name = cloud.nodes, topology.lower()
+    [node] = cloud.nodes
+    name = topology.lower()
     cloud.user_defined_network(name, topology, SUBNETS[topology])
-    client, server = cloud.pod(f"{name}/{name}-client", node), cloud.pod(f"{name}/{name}-web", node, app="web")
+    client = cloud.pod(f"{name}/{name}-client", node)
+    server = cloud.pod(f"{name}/{name}-web", node, app="web")
     service = cloud.service(f"{name}/web", "web")
     for family, world in enumerate((WORLD, WORLD6)):
         site.reaches(client, server.addresses[family], "tcp/22", server, seen_as=client.addresses[family])

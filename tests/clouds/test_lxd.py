@@ -88,7 +88,8 @@ def test_forward_has_ports_and_a_default_target(site, cloud, private):
 
 def test_acl_admits_an_address_and_the_members_of_another_acl_on_its_host(site, cloud, private):
     """LXD names the members by a port group, and in OVN a host knows only its own ports of a port group."""
-    near, far = cloud.launch("backup", "private", cloud.hosts[1]), private.client
+    near = cloud.launch("backup", "private", cloud.hosts[1])
+    far = private.client
     eventually(lambda: near.ip6)
     for command in (
         "network acl create trusted",

@@ -13,7 +13,8 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs tests/clouds/lxd/install.sh")
 
-FORWARD, SECOND_FORWARD = "203.0.113.200", "203.0.113.201"
+FORWARD = "203.0.113.200"
+SECOND_FORWARD = "203.0.113.201"
 
 
 class LxdOperator(Operator):

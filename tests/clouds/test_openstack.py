@@ -36,7 +36,8 @@ def shop(site, cloud):
     router = cloud.router("shop")
     gateway = router["external_gateway_info"]["external_fixed_ips"]
     site.outside.sh(f"ip route add 2001:db8:a00::/40 via {address_in(gateway, 6)}")
-    front, back = cloud.network("front", "10.0.0.0/24", router), cloud.network("back", "10.0.2.0/24", router)
+    front = cloud.network("front", "10.0.0.0/24", router)
+    back = cloud.network("back", "10.0.2.0/24", router)
     for network, cidr, mode in ((front, "2001:db8:a00::/64", "slaac"), (back, "2001:db8:a02::/64", "dhcpv6-stateful")):
         cloud.subnet(network, cidr, router, ipv6_ra_mode=mode, ipv6_address_mode=mode)
     base, web, db = map(cloud.group, ("base", "web", "db"))
@@ -60,7 +61,8 @@ def shop(site, cloud):
 @pytest.fixture(scope="module")
 def lab(cloud, shop):
     """A second project, whose instance has the address and the host of `web3`."""
-    router, group = cloud.router("lab", LAB), cloud.group("lab", LAB)
+    router = cloud.router("lab", LAB)
+    group = cloud.group("lab", LAB)
     network = cloud.network("private", "10.0.0.0/24", router)
     cloud.allow(group, "tcp", 22)
     instance = cloud.boot("lab1", network, shop.web3.host, (group,), fixed_ips=[{"ip_address": shop.web3.ip}])
@@ -108,7 +110,8 @@ def test_dhcp_options_and_a_changed_address(site, cloud, shop):
 
 
 def test_dns_knows_the_instances_of_one_network(cloud, shop):
-    web1, web2 = shop.web1, shop.web2
+    web1 = shop.web1
+    web2 = shop.web2
     assert probes.resolve(web1, DNS_SERVER, "web2") == probes.resolve(web1, DNS_SERVER6, "WEB2.cloud.test") == web2.ip
     assert probes.resolve(web1, DNS_SERVER, "web2.cloud.test", "AAAA") == web2.ip6
     assert "web2" in probes.resolve(web1, DNS_SERVER, ".".join(reversed(web2.ip.split("."))) + ".in-addr.arpa", "PTR")
@@ -197,7 +200,8 @@ def test_subport_of_a_trunk(site, cloud, shop):
     subports = [{"port_id": port.id, "segmentation_type": "vlan", "segmentation_id": 101}]
     trunk.act("add_subports", sub_ports=subports)
     eventually(lambda: trunk.read()["status"] == port.read()["status"] == "ACTIVE")
-    child, address = site.add_vlan_machine("sub1", parent, "eth0", 101, port["mac_address"]), address_in(port["fixed_ips"], 4)
+    child = site.add_vlan_machine("sub1", parent, "eth0", 101, port["mac_address"])
+    address = address_in(port["fixed_ips"], 4)
     child.port = port.id
     assert probes.lease(child)["ip_address"] == address
     for client in (shop.app1, parent):
@@ -211,7 +215,8 @@ def test_subport_of_a_trunk(site, cloud, shop):
 
 
 def test_qos_limits_and_marks_ports_and_floating_ips(site, cloud, shop):
-    web2, web3 = shop.web2, shop.web3
+    web2 = shop.web2
+    web3 = shop.web3
     policy = cloud.api.create("qos/policies", name="slow", project_id=SHOP)
     for direction, rate in (("egress", 10), ("ingress", 20)):
         policy.create("bandwidth_limit_rules", direction=direction, max_kbps=1000 * rate, max_burst_kbps=800 * rate)
@@ -243,8 +248,10 @@ def forwarding_ip(cloud):
 
 
 def test_port_forwarding(site, shop, forwarding_ip):
-    floating_ip, db1 = forwarding_ip, shop.db1
-    public, target = floating_ip.address, {"internal_port_id": db1.port, "internal_ip_address": db1.ip}
+    floating_ip = forwarding_ip
+    db1 = shop.db1
+    public = floating_ip.address
+    target = {"internal_port_id": db1.port, "internal_ip_address": db1.ip}
     ssh = floating_ip.create("port_forwardings", protocol="tcp", external_port=2201, internal_port=22, **target)
     floating_ip.create("port_forwardings", protocol="udp", external_port_range="6000:6001", internal_port_range="5000:5001", **target)
     site.reaches(site.outside, public, "tcp/2201", db1, seen_as=UPLINK)
@@ -381,11 +388,13 @@ def test_two_external_gateways_with_ecmp_and_bfd(site, cloud, lab):
 
 def test_octavia_balances_monitors_and_persists(site, cloud, shop):
     services.start_octavia(cloud.central)
-    subnet, members = shop.front["subnets"][0], (shop.web1, shop.web2)
+    subnet = shop.front["subnets"][0]
+    members = (shop.web1, shop.web2)
     octavia = xmlrpc.client.ServerProxy("http://127.0.0.1:9876")
     with inside(cloud.central.name):
         balancer, vip, port = octavia.create_load_balancer(SHOP, shop.front.id, subnet)
-        tcp, udp = octavia.create_pool(balancer, "TCP", 8000), octavia.create_pool(balancer, "UDP", 53)
+        tcp = octavia.create_pool(balancer, "TCP", 8000)
+        udp = octavia.create_pool(balancer, "UDP", 53)
         checked = [octavia.create_member(tcp, subnet, member.ip, 80) for member in members]
         for member in members:
             octavia.create_member(udp, subnet, member.ip, 5000)
@@ -482,7 +491,8 @@ def plug_many(cloud, network, group, host, machine):
     fields = {"network_id": network.id, "project_id": SHOP, "security_groups": [group.id]}
     fields |= {"device_owner": "compute:nova", "binding:host_id": host.hostname}
     ports = cloud.api.call("POST", "ports", {"ports": [fields | {"device_id": str(uuid.uuid4())} for _ in range(25)]})
-    links, commands = [], []
+    links = []
+    commands = []
     for port in ports:
         name = port["id"][:11]
         links.append(f"ip link add tap{name} up type veth peer name e{name} address {port['mac_address']} netns {machine.name}")
@@ -499,19 +509,22 @@ def await_active(cloud, network, count):
 
 
 def test_300_ports_come_up_through_the_api(site, cloud, shop):
-    network, group = cloud.network("crowd", "10.8.0.0/22"), cloud.group("crowd")
+    network = cloud.network("crowd", "10.8.0.0/22")
+    group = cloud.group("crowd")
     cloud.allow(group, None, remote_group_id=group.id)
     client = cloud.boot("crowd1", network, cloud.hosts[0], (group,))
     crowd = site.add(Machine(site.directory, "crowd"))
     crowd.sh("sysctl -qw net.ipv6.conf.default.disable_ipv6=1")
-    ports, began = [], time.monotonic()
+    ports = []
+    began = time.monotonic()
     with probes.lasting_traffic(shop.paths) as silences:
         for host in 4 * cloud.hosts:
             ports += plug_many(cloud, network, group, host, crowd)
             await_active(cloud, network, len(ports) + 1)
     print(f"{len(ports)} ports are active after {time.monotonic() - began:.0f} s; {silences}")
     for port in ports[::10]:
-        device, address = f"e{port['id'][:11]}", address_in(port["fixed_ips"], 4)
+        device = f"e{port['id'][:11]}"
+        address = address_in(port["fixed_ips"], 4)
         crowd.sh(f"ip link set {device} up; ip address add {address}/22 dev {device}")
         site.reaches(client, address, "icmp")
         crowd.sh(f"ip address flush dev {device}")
@@ -522,6 +535,7 @@ def test_no_daemon_has_crashed_and_few_misses_need_the_plain_translator(cloud, s
         line for node in (cloud.central, *cloud.hosts) for line in node.complaints() if "Traceback" in line or "|failure|" in line
     ] == []
     for host in cloud.hosts:
-        misses, fallbacks = host.counter("xlate_actions"), host.counter("xlate_without_words")
+        misses = host.counter("xlate_actions")
+        fallbacks = host.counter("xlate_without_words")
         print(f"{host}: {fallbacks} of {misses} translations fell back")
         assert fallbacks <= misses / 100

@@ -31,7 +31,9 @@ def cloud(site):
 @pytest.fixture(scope="module")
 def shop(cloud):
     """Three instances share the group `base`. Only `web`, which has a floating IP, has a group of its own."""
-    router, base, own = cloud.router("shop"), cloud.group("base"), cloud.group("web")
+    router = cloud.router("shop")
+    base = cloud.group("base")
+    own = cloud.group("web")
     front = cloud.network("front", "10.0.0.0/24", router)
     cloud.subnet(front, "2001:db8:a00::/64", router, ipv6_ra_mode="slaac", ipv6_address_mode="slaac")
     ssh = cloud.allow(base, "tcp", 22)
@@ -93,7 +95,8 @@ def test_healthy_cloud_raises_no_alarm(site, cloud, shop, operator):
 
 
 def test_probes_of_instances_are_answered(site, cloud, shop, operator):
-    web, app = shop.web, shop.app
+    web = shop.web
+    app = shop.app
     for target in (app.ip, WORLD):
         site.reaches(web, target, "tcp/22")
         operator.ask(f"--probe web {target} tcp/22", "and got a SYN-ACK", on=web.host, status=0)
@@ -246,7 +249,8 @@ def test_metadata_agent_was_stopped_before_an_instance_started(cloud, shop, oper
 
 
 def test_hostname_has_changed(shop, operator):
-    asked, mistake = Connection(shop.app, shop.web.ip, "tcp/22"), "ovs-vsctl set Open_vSwitch . external_ids:hostname=h3"
+    asked = Connection(shop.app, shop.web.ip, "tcp/22")
+    mistake = "ovs-vsctl set Open_vSwitch . external_ids:hostname=h3"
     operator.repair_host(asked, shop.web.host, mistake, "app web tcp/22", "external_ids:hostname=h3.cloud.test")
 
 

@@ -57,7 +57,8 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
 
     tracker.begin(script)
     for step in script.steps:
-        state, packet = 0, None
+        state = 0
+        packet = None
         if isinstance(step, Step):
             is_from_outside, packets = packets_of(step, outside.get(step.ends, step.ends), next(_identifications) & 0xFFFF)
             state, packet = tracker.forward(is_from_outside, packets) or (0, None)
@@ -115,7 +116,8 @@ def shrunk(script: Script, oracle: Tracker, tracker: Tracker) -> Script:
     """Minimize a script: drop steps for as long as the tracker still differs from the oracle."""
     size = len(script.steps) // 2 or 1
     while size:
-        before, at = len(script.steps), 0
+        before = len(script.steps)
+        at = 0
         while at < len(script.steps):
             shorter = script._replace(steps=script.steps[:at] + script.steps[at + size :])
             if found := difference(shorter, oracle, [tracker]):

@@ -12,7 +12,8 @@ from tests.conntrack_oracle.scripts import ROUTER, Ends, Step
 
 NETWORK = {4: 0x0A000000, 6: 0xFD << 120}
 _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
-_ECHOES, _ERRORS = {ICMP: (8, 0), ICMPV6: (128, 129)}, {4: (ICMP, 3), 6: (ICMPV6, 1)}
+_ECHOES = {ICMP: (8, 0), ICMPV6: (128, 129)}
+_ERRORS = {4: (ICMP, 3), 6: (ICMPV6, 1)}
 _FRAGMENT, _FRAGMENT_SIZE = 44, 1248
 """The IPv6 fragment header's protocol number, and a fragment size near the minimum MTU, because Linux drops much shorter ones."""
 
@@ -80,7 +81,8 @@ def _ip(ends: Ends, payload: bytes, identification: int = 0, place: int = 0) -> 
 
 
 def _fragment(ends: Ends, payload: bytes, part: range, identification: int) -> bytes:
-    has_more, data = part.stop < len(payload), payload[part.start : part.stop]
+    has_more = part.stop < len(payload)
+    data = payload[part.start : part.stop]
     if ends.family == 4:
         return _ip(ends, data, identification, part.start // 8 | 0x2000 * has_more)
     return _ip(ends._replace(protocol=_FRAGMENT), struct.pack(">BxHI", ends.protocol, part.start | has_more, identification) + data)
@@ -98,16 +100,19 @@ class Parsed(NamedTuple):
 
 def parsed(fragments: list[bytes]) -> Parsed | None:
     """Reassemble and parse a packet from its fragments; None if some are missing."""
-    parts, size = {}, None
+    parts = {}
+    size = None
     for each in fragments:
         ends, start, has_more, data = _read_ip(each)
-        parts[start], size = data, size if has_more else start + len(data)
+        parts[start] = data
+        size = size if has_more else start + len(data)
     payload = b"".join(parts[start] for start in sorted(parts))
     if len(payload) != size:
         return None
     if (at := _CHECKSUM_AT.get(ends.protocol)) is None:
         return Parsed(ends, True, crc32(payload))
-    is_right, rest = not _sum(ends, payload), payload[:at] + payload[at + 2 :]
+    is_right = not _sum(ends, payload)
+    rest = payload[:at] + payload[at + 2 :]
     if ends.protocol in (TCP, UDP):
         return Parsed(ends._replace(sport=int.from_bytes(rest[:2]), dport=int.from_bytes(rest[2:4])), is_right, crc32(rest[4:]))
     if rest[0] in _ECHOES[ends.protocol]:

@@ -12,7 +12,8 @@ from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, URG
 
 CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31), 99, 200
 """The last bytes of the hosts' addresses. Connections to VIPS get DNAT to BACKEND, and connections to REMOTES get SNAT to GATEWAY."""
-CLIENT_PORTS, SERVER_PORTS = (5060, 40000), (80, 443)
+CLIENT_PORTS = (5060, 40000)
+SERVER_PORTS = (80, 443)
 PIPELINES = 4
 """The number of pipelines, which differ in how often a packet passes `ct`; see `trackers.flows`."""
 PAUSE_S = 22
@@ -101,7 +102,9 @@ class _Connection:
     """The segments of one TCP connection."""
 
     def __init__(self, dice: random.Random, ends: Ends) -> None:
-        self._dice, self._ends, self.steps = dice, ends, []
+        self._dice = dice
+        self._ends = ends
+        self.steps = []
         self._peers = [self._endpoint(), self._endpoint()]
         openings = {self._open: 14, self._open_at_once: 1, self._open_from_outside: 1, self._meet_old_connection: 1, self._pick_up: 2}
         if dice.random() < 0.08:
@@ -120,7 +123,8 @@ class _Connection:
 
     def _send(self, side: int, flags: int, size: int = 0, *, times: int = 1, **changes: int | bytes) -> None:
         """Append a segment from one side. With `changes` it is an irregular segment, and does not advance the sequence number."""
-        sender, receiver = self._peers[side], self._peers[1 - side]
+        sender = self._peers[side]
+        receiver = self._peers[1 - side]
         options = _TIMESTAMPS * sender.has_timestamps
         if flags & SYN:
             options += bytes((1, 1, 4, 2)) * sender.selects + (b"" if sender.scale is None else bytes((1, 3, 3, sender.scale)))
@@ -147,7 +151,8 @@ class _Connection:
 
     def _meet_old_connection(self) -> None:
         """The server answers the SYN from an old half-open connection, which the client resets (RFC 9293, 3.5.1)."""
-        client, old = self._peers[0], self._dice.getrandbits(32)
+        client = self._peers[0]
+        old = self._dice.getrandbits(32)
         self._send(0, SYN, sequence=client.next)
         self._send(1, ACK, acknowledgment=old)
         self._send(0, RST, sequence=old)
@@ -225,7 +230,8 @@ class _Connection:
 
 def _with_faults(dice: random.Random, steps: list[Step]) -> list[Step]:
     """Randomly inject loss, duplicates, reordering, corruption, fragmentation and ICMP errors into a conversation."""
-    rate, arrived = dice.choice([0, 0.05, 0.15, 0.3]), []
+    rate = dice.choice([0, 0.05, 0.15, 0.3])
+    arrived = []
     for step in steps:
         faults = ["loss", "loss", "duplicate", "late duplicate", "reordering", "checksum", "fragments", "error", "router's error"]
         fault = dice.choice(faults + ["length", "no checksum"] * (step.ends.protocol == UDP)) if dice.random() < rate else ""

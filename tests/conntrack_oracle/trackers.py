@@ -179,7 +179,10 @@ class _LinuxTable(_Host):
     table of the whole machine.
     """
 
-    _NEW, _GET, _DELETE, _NESTED = 0x100, 0x101, 0x102, 0x8000
+    _NEW = 0x100
+    _GET = 0x101
+    _DELETE = 0x102
+    _NESTED = 0x8000
 
     def _open_table(self, namespace: str, zone: int, opened: ExitStack) -> None:
         self._zone, self._keys = zone, set[Key]()
@@ -333,7 +336,8 @@ class EbpfDatapath(_Switch):
         return [describe(each, now) for each in unpack(self._slots.memory[: _SLOTS * SLOT_SIZE], now)]
 
     def pause(self, seconds: int) -> None:
-        words, stride = self._slots.words, SLOT_SIZE // 8
+        words = self._slots.words
+        stride = SLOT_SIZE // 8
         for at in range(0, _SLOTS * stride, stride):
             if 0 < (state := words[at]) < BUSY:
                 words[at] = max(state - seconds * SECOND, state & STAGE)

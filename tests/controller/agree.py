@@ -124,7 +124,9 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     - After a flow-based tunnel, upstream skips the table for EVPN VTEPs, which has no flows for such a packet.
     """
     rows = {int(uuid[:8], 16) for table in recording["sb"].values() for uuid in table}
-    tunnels, normalized, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)
+    tunnels = _tunnels(recording["ovs"])
+    normalized = set()
+    sinks = _sinks(recording)
     for flow in flows:
         if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
             continue

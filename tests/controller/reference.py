@@ -55,7 +55,8 @@ class Deployment:
 
     def plug(self, host: str, iface_id: str, *ids: str) -> None:
         """Plug in a logical port. `ids` are further `external_ids` for its interface."""
-        name, settings = f"if-{iface_id}"[:15], [f"external_ids:{id}" for id in (f"iface-id={iface_id}", *ids)]
+        name = f"if-{iface_id}"[:15]
+        settings = [f"external_ids:{id}" for id in (f"iface-id={iface_id}", *ids)]
         self.vsctl(host, "add-port", "br-int", name, "--", "set", "Interface", name, *settings)
 
     def settle(self) -> None:

@@ -61,7 +61,9 @@ def selects(flows, packet):
 @pytest.mark.parametrize("grouped", [False, True])
 @pytest.mark.parametrize("match", MATCHES)
 def test_openflow_flows_match_exactly_the_current_members_of_their_address_sets(match, grouped):
-    db, desired, draw = network(match, grouped), Desired(), random.Random(f"{match}{grouped}")
+    db = network(match, grouped)
+    desired = Desired()
+    draw = random.Random(f"{match}{grouped}")
     for _ in range(6):
         sets = []
         for name in "ab":

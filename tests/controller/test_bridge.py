@@ -10,7 +10,8 @@ from pyovn.schemas import vswitch
 from tests.controller.host import Host
 from tests.controller.test_nonsense import sane_network
 
-A, B = "02:00:00:00:00:01", "02:00:00:00:00:02"
+A = "02:00:00:00:00:01"
+B = "02:00:00:00:00:02"
 
 
 def bridge_of(host):
@@ -81,7 +82,8 @@ def apart():
 
 def hears(net, sender, receiver):
     """Whether a frame from the VM `sender` reaches the VM `receiver`."""
-    node, devices = net.nodes["n1"], []
+    node = net.nodes["n1"]
+    devices = []
     node.taps.append(lambda device, frame: devices.append(device))
     node.inject(sender, bytes.fromhex((B + A).replace(":", "")) + b"\x88\xb5hello")
     net.world.run(0.5)

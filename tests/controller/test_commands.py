@@ -93,7 +93,8 @@ def test_paused_controller_does_nothing_until_resumed() -> None:
 
 def test_recompute_resends_all_openflow_flows_and_keeps_learned_flows() -> None:
     host = running()
-    before, learned = dict(host.switch.rules), {(69, 1, "learned"): FlowMod()}
+    before = dict(host.switch.rules)
+    learned = {(69, 1, "learned"): FlowMod()}
     host.switch.rules = dict(learned)
     asked(host, []).call("recompute", [])
     host.run()
@@ -117,7 +118,8 @@ def test_nb_cfg_report_can_be_delayed() -> None:
 
 
 def test_exit_keeps_the_chassis_if_ovn_cleanup_on_exit_is_false(caplog: pytest.LogCaptureFixture) -> None:
-    host, stopped = running(), []
+    host = running()
+    stopped = []
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch)))
     setting = {"ovn-cleanup-on-exit": "false"}
     host.configure(Mutate(vswitch.OpenvSwitch, by_uuid(switch), [Mutation("external_ids", "insert", setting)]))
@@ -130,7 +132,8 @@ def test_exit_keeps_the_chassis_if_ovn_cleanup_on_exit_is_false(caplog: pytest.L
 
 
 def test_exit_removes_the_chassis_unless_restart_is_given() -> None:
-    host, stopped = running(), [False]
+    host = running()
+    stopped = [False]
     stopped.clear()
     asked(host, stopped).call("exit", ["--restart"])
     assert (stopped, bool(host.sb.rows(sb.Chassis))) == ([True], True)

@@ -152,7 +152,8 @@ def test_port_is_claimed_only_by_its_requested_chassis() -> None:
 
 def test_port_plugged_in_on_two_hosts_changes_chassis_at_most_every_two_seconds() -> None:
     southbound = database(sb, 1)
-    first, second = Host("hv1", southbound), Host("hv2", southbound, "192.0.2.2")
+    first = Host("hv1", southbound)
+    second = Host("hv2", southbound, "192.0.2.2")
     network(first)
     for host in (first, second):
         host.run()
@@ -355,7 +356,8 @@ def test_connections_are_flushed_when_their_acl_id_or_backend_is_removed():
         Delete(sb.LoadBalancer, by_uuid(kept)),
     )
     host.run()
-    vip, gone = CtTuple(dst=0x0A000009, dst_port=80), CtTuple(src=0x0A000002, src_port=8080)
+    vip = CtTuple(dst=0x0A000009, dst_port=80)
+    gone = CtTuple(src=0x0A000002, src_port=8080)
     forgotten = {message for message in host.switch.heard if isinstance(message, CtFlush)}
     assert forgotten == {CtFlush(labels=(3 << 80, 0xFFFF << 80)), CtFlush(4, 6, original=vip, reply=gone)}
 

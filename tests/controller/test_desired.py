@@ -31,7 +31,8 @@ def test_flow_without_a_conflict_keeps_its_actions_and_cookie() -> None:
 
 
 def test_conjunction_actions_of_flows_with_the_same_match_are_merged() -> None:
-    first, second = Conjunction(1, 1, 2), Conjunction(2, 2, 2)
+    first = Conjunction(1, 1, 2)
+    second = Conjunction(2, 2, 2)
     check([rule(second), rule(first)], (first, second))
 
 
@@ -40,7 +41,8 @@ def test_flow_with_ordinary_actions_overrides_a_conjunction_flow_with_the_same_m
 
 
 def test_first_of_several_flows_with_the_same_match_wins_until_it_is_removed() -> None:
-    desired, rules = Desired(), [rule(resubmit(9), cookie=5), rule(resubmit(10), cookie=4), rule(resubmit(11), cookie=6)]
+    desired = Desired()
+    rules = [rule(resubmit(9), cookie=5), rule(resubmit(10), cookie=4), rule(resubmit(11), cookie=6)]
     for one in rules:
         update(desired, [one], ())
         assert content_of(desired, PLACE) == Content((resubmit(9),), 5)
@@ -60,7 +62,8 @@ def test_flow_removed_from_the_desired_set_is_reported_as_changed_once() -> None
 
 
 def test_flow_desired_by_two_rows_stays_until_both_are_removed() -> None:
-    desired, one = Desired(), rule(resubmit(9))
+    desired = Desired()
+    one = rule(resubmit(9))
     update(desired, [one, one], ())
     update(desired, (), [one])
     assert content_of(desired, PLACE) == Content((resubmit(9),), 0)

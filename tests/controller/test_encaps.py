@@ -96,7 +96,8 @@ def test_tunnel_to_a_vtep_gets_is_vtep_and_keeps_its_other_config_keys() -> None
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
-    held, gateway = db.get(vswitch.Interface, uuid(0x21)), db.get(sb.Chassis, uuid(0x10))
+    held = db.get(vswitch.Interface, uuid(0x21))
+    gateway = db.get(sb.Chassis, uuid(0x10))
     assert held is not None and gateway is not None
     columns = {name: getattr(held, name) for name in vswitch.Interface.__columns__}
     feed(db, vswitch.Interface, held.uuid, **(columns | {"other_config": {"note": "mine"}}))

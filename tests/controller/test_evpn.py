@@ -16,7 +16,8 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, feed, host, uuid
 
-SWITCH, MAC = uuid(0x50), "02:00:00:00:00:02"
+SWITCH = uuid(0x50)
+MAC = "02:00:00:00:00:02"
 
 
 def tunnel(db: Engine, number: int, udp_port: int, ofport: int) -> None:

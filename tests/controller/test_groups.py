@@ -31,7 +31,8 @@ def test_select_group_has_the_expected_buckets(hash_fields: str, method: str, te
 
 
 def test_meter_gets_the_unit_and_bands_of_its_southbound_row() -> None:
-    db, allocators = host(), Allocators()
+    db = host()
+    allocators = Allocators()
     feed(db, sb.MeterBand, uuid(0x31), rate=100, burst_size=20, action="drop")
     feed(db, sb.Meter, uuid(0x30), name="acl", unit="pktps", bands=(uuid(0x31),))
     made = meter_mod(db, allocators, number_of(allocators.meters, "acl"))
@@ -40,7 +41,8 @@ def test_meter_gets_the_unit_and_bands_of_its_southbound_row() -> None:
 
 
 def test_meter_gets_the_rate_and_burst_of_a_set_meter_action() -> None:
-    db, allocators = host(), Allocators()
+    db = host()
+    allocators = Allocators()
     made = meter_mod(db, allocators, number_of(allocators.meters, "__string: kbps burst stats bands=type=drop rate=7 burst_size=3"))
     assert made.flags == MeterFlag.KBPS | MeterFlag.BURST | MeterFlag.STATS
     assert [(band.rate, band.burst) for band in made.bands] == [(7, 3)]

@@ -68,7 +68,8 @@ def test_bfd_runs_between_ha_group_members_and_to_their_ref_chassis() -> None:
 
 
 def test_gateway_starts_bfd_only_after_its_router_rows_have_arrived() -> None:
-    db, router = peers("down", "down"), uuid(0xD0)
+    db = peers("down", "down")
+    router = uuid(0xD0)
     db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
     group(db, 20, 10, (uuid(0x20),))
     assert bfd_operations(db) == []
@@ -155,7 +156,10 @@ def test_active_gateway_starts_bfd_with_a_new_backup_without_waiting_for_the_swi
 
 
 def test_returning_gateway_waits_for_its_flows_although_it_is_active_for_a_router_without_a_standby() -> None:
-    db, router, other_group, compute = peers("down", "down"), uuid(0xD0), uuid(0xE0), uuid(0x20)
+    db = peers("down", "down")
+    router = uuid(0xD0)
+    other_group = uuid(0xE0)
+    compute = uuid(0x20)
     group(db, 20, 10, (compute,))
     feed(db, sb.PortBinding, uuid(0xD1), type="chassisredirect", datapath=router, ha_chassis_group=GROUP, chassis=uuid(0x10))
     feed_member(db, 0xE1, OURS, 20)

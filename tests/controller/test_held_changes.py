@@ -42,7 +42,9 @@ class Network:
     """Makes random southbound changes like ovn-northd's: after each transaction, every set that a flow names exists."""
 
     def __init__(self, host, random):
-        self.host, self.random, self.numbers = host, random, count(10)
+        self.host = host
+        self.random = random
+        self.numbers = count(10)
         for key in range(1, DATAPATHS + 1):
             port = {"logical_port": f"vm{key}", "datapath": Named("d"), "tunnel_key": 1}
             commit(host, Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="d"), Insert(sb.PortBinding, port))
@@ -53,7 +55,8 @@ class Network:
 
     def place(self, number):
         """The columns that put a flow on a datapath, an existing group or a new group, and the operations that create the new group."""
-        datapaths, old = self.random.sample(sorted(self.keys), 2), self.any_of(sb.LogicalDPGroup)
+        datapaths = self.random.sample(sorted(self.keys), 2)
+        old = self.any_of(sb.LogicalDPGroup)
         own, group = self.random.choice(
             [(datapaths[0], None), (None, old[0].uuid if old else Named(f"g{number}")), (None, Named(f"g{number}"))]
         )
@@ -102,8 +105,13 @@ class Network:
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PYOVN_SEEDS", "4"))))
 def test_rows_of_each_local_datapath_equal_a_recent_southbound_snapshot(seed, monkeypatch):
     monkeypatch.setattr("pyovn.controller.monitor_conditions.WIDE_S", 0.5)
-    host, random, plugged, history, checked = Remote(database(sb, 1)), Random(seed), set(), [], 0
-    network, db = Network(host, random), host.agent.db
+    host = Remote(database(sb, 1))
+    random = Random(seed)
+    plugged = set()
+    history = []
+    checked = 0
+    network = Network(host, random)
+    db = host.agent.db
     host.run(5)
     for turn, _ in enumerate(host.turns(60)):
         seen = {table: [db.get(table, ref) for ref in db.every(table)] for table in TABLES}

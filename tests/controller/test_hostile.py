@@ -88,7 +88,8 @@ def add_rows_of_hosts(host):
     """Add the rows that ovn-northd does not create: learned entries, a mirror, a queue, zone limits and a sample collector."""
     (port,) = host.sb.find(sb.PortBinding, "logical_port", "vm-0")
     gateway = next(row for row in host.sb.rows(sb.PortBinding).values() if row.type == "l3gateway" and row.chassis and "/" in str(row.mac))
-    router, mac = {"datapath": gateway.datapath}, {"mac": "02:00:00:00:00:09"}
+    router = {"datapath": gateway.datapath}
+    mac = {"mac": "02:00:00:00:00:09"}
     host.network(
         Insert(sb.MACBinding, {"logical_port": gateway.logical_port, "ip": "10.0.0.9", **router, **mac}),
         Insert(sb.ECMPNexthop, {"port": gateway.uuid, "nexthop": "10.0.0.9", **router, **mac}),
@@ -253,7 +254,8 @@ def asked_of_the_desk(host):
 @pytest.mark.parametrize("opcode", Opcode, ids=lambda opcode: opcode.name)
 def test_malformed_packet_ins_do_not_disrupt_the_controller(opcode, host):
     random = Random(opcode.name)
-    payloads, frames = asked_of_the_desk(host)[opcode], list(sane_frames())
+    payloads = asked_of_the_desk(host)[opcode]
+    frames = list(sane_frames())
     keys = [row.tunnel_key for row in host.sb.rows(sb.DatapathBinding).values()]
     for _ in range(5 * TIMES):
         payload = random.choice((random.choice(payloads), random.randbytes(random.randrange(40))))

@@ -57,7 +57,9 @@ def turned(change: Sequence[Fact]) -> list[Fact]:
 def test_incrementally_computed_flows_equal_those_of_a_freshly_started_controller(path: object) -> None:
     recording = read(path)  # type: ignore[arg-type]
     rows = {fact.uuid: fact for module, name in ((sb, "sb"), (vswitch, "ovs")) for fact in facts(module, recording[name])}
-    draw, numbers, desired = random.Random(7), Allocators(), Desired()
+    draw = random.Random(7)
+    numbers = Allocators()
+    desired = Desired()
     db = engine(numbers)
     db.feed(rows.values())
     whole = settled(db, desired)

@@ -288,7 +288,8 @@ def test_a_bundle_that_is_refused_while_it_is_sent_is_not_confirmed():
 
 @pytest.mark.parametrize(("actions", "expected"), [(1, [1, 2, 3]), (5000, [1, 3])])
 def test_flows_cross_a_stream_once_each_unless_one_is_too_long(monkeypatch, actions, expected):
-    skipped, (far, near) = [], session((OF15,), (OF15,))
+    skipped = []
+    far, near = session((OF15,), (OF15,))
     monkeypatch.setattr("pyovn.controller.ofctrl.installed.log_skipped", lambda what, _: skipped.append(what))
     switch = Switch(near.channel, None, None)
     switch.want([Rule(0, priority, Match(), (resubmit(1),) * (actions if priority == 2 else 1)) for priority in (1, 2, 3)], [])

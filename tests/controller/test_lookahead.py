@@ -52,7 +52,8 @@ def cloud(tenants):
 
 def round_trips(host):
     """Count the round trips until the host has computed the flows that it would have with all rows."""
-    desired, seen = host.agent.switch.desired, []
+    desired = host.agent.switch.desired
+    seen = []
     for _ in host.turns(14):
         while host.agent.due() <= host.wire.now:
             host.agent.tick(host.wire.now)
@@ -89,7 +90,8 @@ def test_port_that_is_created_after_its_interface_takes_three_round_trips():
 @pytest.mark.long
 def test_rows_that_a_host_receives_do_not_grow_with_other_tenants():
     def received(tenants):
-        (_, host), texts = cloud(tenants), []
+        _, host = cloud(tenants)
+        texts = []
         receive = host.replica.receive
         host.replica.receive = lambda port, data, now: (texts.append(data), receive(port, data, now))
         host.near.plug("tap", "a0", 5)

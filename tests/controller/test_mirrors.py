@@ -25,7 +25,8 @@ def host(*mirrors: dict[str, object]) -> tuple[Host, str, list[str]]:
 
 def shown(made: Host) -> dict[str, tuple[list[str], list[str], str, str, dict[str, str]]]:
     """For each Mirror row: its source ports, its destination ports, and the name, type and options of its output interface."""
-    ports, interfaces = made.ovs.rows(vswitch.Port), made.ovs.rows(vswitch.Interface)
+    ports = made.ovs.rows(vswitch.Port)
+    interfaces = made.ovs.rows(vswitch.Interface)
     mirrors = {}
     for row in made.ovs.rows(vswitch.Mirror).values():
         output = ports[row.output_port] if row.output_port else None

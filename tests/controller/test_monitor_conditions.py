@@ -496,7 +496,8 @@ def test_port_settings_take_effect_together_with_the_acl_from_the_same_transacti
     port = {"logical_port": "old", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "tag": 7}
     commit(both, Insert(sb.PortBinding, {**port, "port_security": ("02:00:00:00:00:01",)}))
     both.run()
-    ref, ((column, value),) = binding_of(both, "old").uuid, columns.items()
+    ref = binding_of(both, "old").uuid
+    ((column, value),) = columns.items()
     stall(both, *new_set(both, 1), Update(sb.PortBinding, by_uuid(ref), columns))
     seen = {(guarded(both), getattr(both.agent.db.get(sb.PortBinding, ref), column) == value) for _ in both.turns()}
     assert seen == {(0, False), (1, True)}
@@ -567,7 +568,8 @@ CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [*((name
 
 def omniscient(host):
     """A query engine for the host that has all southbound rows, as with `ovn-monitor-all`."""
-    db, agent = Engine(), host.agent
+    db = Engine()
+    agent = host.agent
     db.feed([Fact(Process, PROCESS, None, PROCESS_FACT), Fact(Allocators, ALLOCATORS, None, agent.allocators)])
     db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in agent.zones.of.items())
     for tables in (host.sb.database.tables, host.near.switchdb.tables):
@@ -580,8 +582,11 @@ def omniscient(host):
 def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, seed, monkeypatch):
     if seed % 2:
         monkeypatch.setattr("pyovn.controller.needs.MANY", 1)
-    central, random = differential.followed(differential.recorded(name)[0]), Random(f"{name} {seed}")
-    host, rows, plugged = Remote(central.sb), RandomRows(seed, central.nb), []
+    central = differential.followed(differential.recorded(name)[0])
+    random = Random(f"{name} {seed}")
+    host = Remote(central.sb)
+    rows = RandomRows(seed, central.nb)
+    plugged = []
     host.run(6)
     for number in range(1, 7):
         ports = sorted(row.logical_port for row in host.sb.rows(sb.PortBinding).values() if row.type in ("", "localport"))

@@ -47,7 +47,8 @@ def serves(host: Host) -> bool:
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
 def test_invalid_southbound_rows_do_not_affect_valid_ones(seed: int, sizes: list[int]) -> None:
-    random, host = Random(seed), Host()
+    random = Random(seed)
+    host = Host()
     host.run()
     draws = Nonsense(schema_of(sb), random, SOUTHBOUND)
     for size in sizes:
@@ -66,7 +67,8 @@ def test_random_database_contents_raise_no_exception(seed: int, sizes: list[int]
     host.run()
     for number, name in enumerate(PLUGGED, 1):
         host.plug(f"if{number}", name, number)
-    southbound, switch = Nonsense(schema_of(sb), random, SOUTHBOUND), Nonsense(schema_of(vswitch), random, SWITCH)
+    southbound = Nonsense(schema_of(sb), random, SOUTHBOUND)
+    switch = Nonsense(schema_of(vswitch), random, SWITCH)
     for size in sizes:
         say(host.southbound, southbound.operations(size))
         if random.random() < 0.5:

@@ -11,7 +11,8 @@ from pyovn.ovsdb.operation import Delete, Insert, Named, Update
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import STARTUP_MS, Host
 
-FIRST, SECOND = "192.0.2.1", "192.0.2.2"
+FIRST = "192.0.2.1"
+SECOND = "192.0.2.2"
 
 
 def run(seconds, *hosts):

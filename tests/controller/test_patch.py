@@ -10,7 +10,9 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, feed, host, uuid
 
-LOCALNET, DATAPATH, OUTER = uuid(0x41), uuid(0x40), uuid(0x50)
+LOCALNET = uuid(0x41)
+DATAPATH = uuid(0x40)
+OUTER = uuid(0x50)
 
 
 def network(**settings: str) -> Engine:
@@ -58,7 +60,8 @@ def test_patch_port_without_a_matching_localnet_port_is_deleted(mark: str) -> No
 def test_patch_port_of_another_integration_bridge_is_kept() -> None:
     db = network()
     feed(db, vswitch.Bridge, uuid(0x51), name="br-other", ports=(uuid(0x72),))
-    outer, inner = "patch-ln-to-br-other", "patch-br-other-to-ln"
+    outer = "patch-ln-to-br-other"
+    inner = "patch-br-other-to-ln"
     for number, name, peer in ((0x70, outer, inner), (0x72, inner, outer)):
         feed(db, vswitch.Interface, uuid(number + 1), name=name, type="patch", options={"peer": peer})
         feed(db, vswitch.Port, uuid(number), name=name, interfaces=(uuid(number + 1),), external_ids={"ovn-localnet-port": "ln"})

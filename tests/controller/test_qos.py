@@ -39,7 +39,8 @@ def host(*interfaces: dict[str, object]) -> tuple[Host, list[str]]:
 
 def shown(made: Host) -> dict[str, tuple[dict[str, str], dict[int, dict[str, str]]]]:
     """For each Port with QoS: the `other_config` of its QoS row, and that of each queue by number."""
-    policies, queues = made.ovs.rows(vswitch.QoS), made.ovs.rows(vswitch.Queue)
+    policies = made.ovs.rows(vswitch.QoS)
+    queues = made.ovs.rows(vswitch.Queue)
     ports = {row.name: policies[row.qos] for row in made.ovs.rows(vswitch.Port).values() if row.qos}
     assert len(ports) == len(policies) and sum(len(row.queues) for row in policies.values()) == len(queues)
     limits = {row.uuid: {number: queues[ref].other_config for number, ref in row.queues.items()} for row in policies.values()}

@@ -12,7 +12,8 @@ from tests.controller.host import database
 from tests.controller.test_monitor_conditions import Remote
 from tests.ovsdb.wires import new_server
 
-GATEWAYS, COMPUTES = {"gw1", "gw2"}, {"c1", "c2"}
+GATEWAYS = {"gw1", "gw2"}
+COMPUTES = {"c1", "c2"}
 
 
 class Site(Remote):
@@ -21,7 +22,9 @@ class Site(Remote):
     def __init__(self):
         super().__init__(database(sb, 1))
         self.server = new_server(self.sb.database, remembers=True)
-        self.history, self.received, self.count = [], b"", 0
+        self.history = []
+        self.received = b""
+        self.count = 0
         for number, name in enumerate(sorted(GATEWAYS | COMPUTES), 1):
             encap = Insert(sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "e")
             self.write(encap, Insert(sb.Chassis, {"name": name, "encaps": (Named("e"),)}))
@@ -33,7 +36,8 @@ class Site(Remote):
 
     def start(self):
         super().start()
-        receive, framer = self.replica.receive, Framer()
+        receive = self.replica.receive
+        framer = Framer()
 
         def one_by_one(port, data, now):
             self.received += data if isinstance(data, bytes) else b""
@@ -149,7 +153,8 @@ def test_recreated_chassis_row_gets_its_sessions_back(site):
 
 def test_all_monitors_resume_after_a_cut(site):
     site.group(["hv1", "gw1"], COMPUTES)
-    copied, resumed = request.COPIED.count, request.RESUMED.count
+    copied = request.COPIED.count
+    resumed = request.RESUMED.count
     site.wire.cut()
     site.list_hosts({"c1"})
     site.run(20)

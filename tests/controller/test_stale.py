@@ -13,7 +13,8 @@ pytestmark = pytest.mark.long
 
 def test_late_release_by_the_old_host_does_not_unbind_a_port_from_its_new_host(monkeypatch):
     southbound = database(sb, 1)
-    old, new = Host("hv1", southbound), Host("hv2", southbound, "192.0.2.2")
+    old = Host("hv1", southbound)
+    new = Host("hv2", southbound, "192.0.2.2")
     (uuid,) = network(old)
     for host in (old, new):
         host.run()

@@ -206,7 +206,8 @@ def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endp
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e")
     gateway.network(Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}), encap)
     gateway.run()
-    ports, zones = set(gateway.ovs.rows(vswitch.Port)), dict(gateway.agent.zones.of)
+    ports = set(gateway.ovs.rows(vswitch.Port))
+    zones = dict(gateway.agent.zones.of)
     (settings,) = (row.external_ids for row in gateway.ovs.rows(vswitch.OpenvSwitch).values())
     gateway.switch.heard.clear()
     for ids, status in (({key: settings[key] for key in settings.keys() - keys}, CHASSIS_FAILED), (settings, CHASSIS_READY)):

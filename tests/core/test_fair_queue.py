@@ -25,7 +25,8 @@ def test_items_are_served_round_robin_by_port_and_then_by_destination():
 
 @pytest.mark.parametrize(("quiet_port", "destinations"), [("vm", 1), ("vm", 1000), ("flooded", 1)])
 def test_overflow_drops_only_the_items_of_the_flooding_sender(quiet_port, destinations):
-    queue, dropped = FairQueue(50), Counter()
+    queue = FairQueue(50)
+    dropped = Counter()
     for number in range(1000):
         dropped[queue.append("flooded", number % destinations, "flood")] += 1
         if number % 100 == 99:

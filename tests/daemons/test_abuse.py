@@ -74,7 +74,8 @@ def server(tmp_path: Path) -> Iterator[Flooded]:
 
 
 def test_server_refuses_an_endless_json_rpc_message_with_bounded_memory(server: Flooded) -> None:
-    before, piece = server.memory(), b"x" * MEGABYTE
+    before = server.memory()
+    piece = b"x" * MEGABYTE
     with server.stranger() as stranger:
         stranger.sendall(b'{"id":1,"method":"echo","params":["')
         with pytest.raises(OSError, match=r"Broken pipe|reset"):

@@ -40,7 +40,8 @@ def test_slow_event_loop_iterations_are_counted_and_logged_but_long_poll_waits_a
 
     monkeypatch.setattr(time, "monotonic", lambda: now[0])
     monkeypatch.setattr(os, "times", lambda: SimpleNamespace(user=now[0] / 2, system=now[0] / 4))
-    before, durations = LONG_ITERATIONS.count, [0.1, 2.0, 0.9, 1.5, 0.0]
+    before = LONG_ITERATIONS.count
+    durations = [0.1, 2.0, 0.9, 1.5, 0.0]
     with closing(Loop()) as loop, monkeypatch.context() as patch:
         patch.setattr(loop, "_epoll", SimpleNamespace(poll=lambda _: take(100.0)))
         loop.on_long_iteration = log_long_iteration

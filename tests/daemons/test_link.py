@@ -29,7 +29,8 @@ from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S
 
-SWITCH, PORT = nb.LogicalSwitch, nb.LogicalSwitchPort
+SWITCH = nb.LogicalSwitch
+PORT = nb.LogicalSwitchPort
 
 
 @pytest.fixture
@@ -84,7 +85,8 @@ class Users:
 
 def test_replica_sees_another_replicas_transactions_and_cannot_write_without_the_lock(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
-    one, two = users.add(lock="a_lock"), users.add(lock="a_lock")
+    one = users.add(lock="a_lock")
+    two = users.add(lock="a_lock")
     users.until(lambda: one.has_lock)
     row = {"name": "a", "ports": (Named("p"),), "external_ids": {"k": "v"}}
     pending = one.transact([Insert(PORT, {"name": "p1", "addresses": ("unknown",)}, uuid_name="p"), Insert(SWITCH, row)])
@@ -169,7 +171,8 @@ class Talker:
     """A state machine that connects, sends more than a socket holds, and counts the bytes that it receives."""
 
     def __init__(self, remote):
-        self.effects, self.received = [Open(remote)], 0
+        self.effects = [Open(remote)]
+        self.received = 0
 
     def receive(self, port, data, now):
         self.effects += [bytes(4 * BACKLOG_LIMIT)] if isinstance(data, Opened) else []

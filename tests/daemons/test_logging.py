@@ -140,7 +140,9 @@ def test_invalid_syslog_method_is_logged(log: vlog.Log, method: str) -> None:
 
 def test_log_with_a_thread_never_waits_for_the_disk_and_reports_dropped_lines(log, monkeypatch):
     monkeypatch.setattr(log_writer, "MAX_WAITING", 3)
-    is_blocked, disk, has_caught_up = threading.Event(), threading.Event(), threading.Event()
+    is_blocked = threading.Event()
+    disk = threading.Event()
+    has_caught_up = threading.Event()
     log.writer.start()
     log.writer.submit(lambda: (is_blocked.set(), disk.wait(PATIENCE_S)))
     assert is_blocked.wait(PATIENCE_S)

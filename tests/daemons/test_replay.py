@@ -59,8 +59,10 @@ def recorded(folder: Path) -> Recorder:
 
 
 def test_recorded_socket_events_and_times_are_replayed(tmp_path: Path) -> None:
-    began, end = time.monotonic(), recorded(tmp_path).now
-    tape, stream = Player(str(tmp_path)), Told()
+    began = time.monotonic()
+    end = recorded(tmp_path).now
+    tape = Player(str(tmp_path))
+    stream = Told()
     tape.asked("listen", OSError)
     assert tape.listening(lambda name: stream.told.append((name, tape.add(stream)))) == 6641
     with pytest.raises(OSError, match="no"):

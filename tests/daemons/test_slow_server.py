@@ -23,7 +23,8 @@ class SlowWire(Wire):
     held = ()
 
     def _open(self, remote):
-        self.held, self.stalled_until = (), 0.0
+        self.held = ()
+        self.stalled_until = 0.0
         super()._open(remote)
 
     def _receive(self, effect):
@@ -73,7 +74,8 @@ def test_client_gives_up_on_a_server_that_never_sends_the_database():
 def test_ovn_northd_uses_its_probe_interval_before_it_has_read_the_southbound_database(remote, options, interval_s):
     database = empty_database()
     commit(database, Insert(nb.NBGlobal, {"options": options}))
-    wire, southbound = Wire(Replica(nb, ["unix:a"]), {"unix:a": new_server(database)}), Replica(sb, [remote])
+    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": new_server(database)})
+    southbound = Replica(sb, [remote])
     task = NorthdTask(Northd(wire.replica, southbound), (wire.replica, southbound))
     task.turn(0)
     wire.run()

@@ -12,7 +12,9 @@ class Daemon:
     """A fake daemon whose northbound database is disconnected at first."""
 
     def __init__(self):
-        self.paused, self.nb, self.sb = False, SimpleNamespace(connected=False), Replica(sb, [], lock="lock")
+        self.paused = False
+        self.nb = SimpleNamespace(connected=False)
+        self.sb = Replica(sb, [], lock="lock")
 
     @property
     def is_active(self):
@@ -20,7 +22,8 @@ class Daemon:
 
 
 def test_status_is_standby_until_the_lock_is_granted():
-    daemon, commands = Daemon(), Commands()
+    daemon = Daemon()
+    commands = Commands()
     offer_standby(commands, daemon, "lock", daemon.sb.want_lock, {"nb": daemon.nb, "sb": daemon.sb})
     follow_lock(daemon, "lock", daemon.sb, [daemon.nb])
     daemon.nb.connected = True

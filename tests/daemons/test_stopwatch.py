@@ -20,7 +20,8 @@ def test_stopwatch_prints_the_statistics_of_its_samples() -> None:
 
 
 def test_stopwatch_commands_show_and_reset_the_statistics() -> None:
-    watch, commands = Stopwatch("loop"), Commands()
+    watch = Stopwatch("loop")
+    commands = Commands()
     with watch:
         assert watch.clock is None
     offer_stopwatches(commands, [watch, Stopwatch("other")])

@@ -94,9 +94,11 @@ def test_unixctl_option_sets_the_control_socket_path(option: str, file: str) -> 
 
 @pytest.mark.parametrize("in_json", [False, True])
 def test_long_reply_is_sent_over_several_iterations_and_before_the_next_reply(in_json: bool) -> None:
-    made, parts = commands(), [f'line "{number}" é\n' for number in range(100)]
+    made = commands()
+    parts = [f'line "{number}" é\n' for number in range(100)]
     made.register("long", lambda words: Later(done=True, parts=deque(parts)))
-    server, turns = ControlServer(made), []
+    server = ControlServer(made)
+    turns = []
     server.receive(1, Opened("peer"), 0.0)
     server.receive(1, b'{"id":0,"method":"set-options","params":["--format","%s"]}' % (b"json" if in_json else b"text"), 0.0)
     server.take()

@@ -53,7 +53,8 @@ def test_router_that_has_the_load_balancer_may_be_the_source_of_probes():
 )
 def test_why_gives_the_same_sentence_and_fix_as_problems(mapping, question):
     lab = checked(mapping=mapping)
-    (problem,), answer = problems(lab), json.loads(lab.sh("node1", f"pyovn why --json {question}").out)
+    (problem,) = problems(lab)
+    answer = json.loads(lab.sh("node1", f"pyovn why --json {question}").out)
     assert problem["text"].partition(": ")[2] in answer["sentence"] and answer["remedy"] == [problem["fix"]]
     assert not answer["reached"] and "not enough" not in json.dumps(answer), answer
     type_in(lab, f"node1# {problem['fix']}")
@@ -63,7 +64,8 @@ def test_why_gives_the_same_sentence_and_fix_as_problems(mapping, question):
 @pytest.mark.parametrize("vip", ["10.0.9.9", "172.16.0.9"])
 def test_load_balancer_that_one_switch_of_its_router_lacks_is_reported(vip):
     lab = lab_with(f"{THIRD} -- lb-add lb {vip}:80 10.0.2.2:80 -- lr-lb-add r1 lb -- ls-lb-add db lb -- ls-lb-add third lb")
-    (problem,), get = problems(lab), GET.replace("10.0.9.9", vip)
+    (problem,) = problems(lab)
+    get = GET.replace("10.0.9.9", vip)
     assert "but not to web" in problem["text"] and lab.sh("node1", get).status
     assert why(lab, f"vm1 {vip} tcp/80")["sentence"].endswith("load balancer lb, which switch web does not have")
     type_in(lab, f"node1# {problem['fix']}")

@@ -81,7 +81,8 @@ def test_observe_gives_the_same_reason_as_why_for_a_missing_tunnel(name):
 
 def test_changed_hostname_is_one_fault_whose_fix_works():
     lab = lab_with(RENAMED)
-    (fault,), (problem,) = faults(lab, "node2"), problems(lab)
+    (fault,) = faults(lab, "node2")
+    (problem,) = problems(lab)
     assert fault["fix"] == problem["fix"] and not pings(lab, "10.0.1.3")
     type_in(lab, f"node2# {fault['fix']}")
     assert pings(lab, "10.0.1.3") and faults(lab, "node2") == problems(lab) == []
@@ -97,7 +98,8 @@ def test_changed_hostname_is_one_fault_whose_fix_works():
 )
 def test_why_and_doctor_give_one_sentence_and_one_working_fix_for_a_port(mistake):
     lab = lab_with(mistake)
-    (fault,), answer = faults(lab, "node1"), json.loads(lab.sh("node1", "pyovn why --no-preview --json vm1 vm3").out)
+    (fault,) = faults(lab, "node1")
+    answer = json.loads(lab.sh("node1", "pyovn why --no-preview --json vm1 vm3").out)
     assert (answer["sentence"], answer["remedy"]) == (fault["problem"], [fault["fix"]]) and not pings(lab, "10.0.1.3")
     type_in(lab, f"node1# {fault['fix']}")
     assert pings(lab, "10.0.1.3")
@@ -106,7 +108,8 @@ def test_why_and_doctor_give_one_sentence_and_one_working_fix_for_a_port(mistake
 @pytest.mark.parametrize("entry", ["02:00:00:00:01:03 10.0.1.2", "02:00:00:00:01:02 10.0.1.3"], ids=["IP", "MAC"])
 def test_why_and_problems_give_one_sentence_and_fix_for_a_duplicate_address(entry):
     lab = lab_with(f"""set Logical_Switch_Port vm3 'addresses="{entry}"'""")
-    (problem,), answer = problems(lab), json.loads(lab.sh("node1", "pyovn why --no-preview --json vm2 vm1").out)
+    (problem,) = problems(lab)
+    answer = json.loads(lab.sh("node1", "pyovn why --no-preview --json vm2 vm1").out)
     assert problem["text"].endswith(answer["sentence"]) and [problem["fix"]] == answer["remedy"]
 
 

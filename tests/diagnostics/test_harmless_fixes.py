@@ -24,7 +24,8 @@ def why(lab, question):
 
 def test_fix_for_a_waiting_migration_requests_both_hosts():
     lab = lab_with(MIGRATION)
-    (fault,), (problem,) = faults(lab, "node1"), problems(lab)
+    (fault,) = faults(lab, "node1")
+    (problem,) = problems(lab)
     published = lab.must("node1", "ovn-sbctl get Chassis_Private node1 external_ids")
     assert all("node2,node1" in text for text in (fault["fix"], problem["fix"], published))
     type_in(lab, f"node1# {fault['fix']}")
@@ -68,7 +69,8 @@ def test_uplink_is_not_connected_to_an_arbitrary_one_of_several_physical_network
 )
 def test_forward_to_a_vip_is_replaced_by_one_to_its_backends(forward, vip):
     lab = lab_with(f"{INNER} -- {forward}".format(vip=vip))
-    answer, get = why(lab, "172.16.0.254 172.16.0.9 tcp/80"), "curl -m 2 http://172.16.0.9/"
+    answer = why(lab, "172.16.0.254 172.16.0.9 tcp/80")
+    get = "curl -m 2 http://172.16.0.9/"
     assert "load balancer inner" in answer["sentence"] and lab.sh("outside", get).status, answer
     type_in(lab, f"node1# {answer['remedy'][0]}")
     assert lab.sh("outside", get).status == 0

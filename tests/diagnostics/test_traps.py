@@ -41,7 +41,8 @@ def test_uplink_with_a_vm_as_its_router_needs_no_localnet_port():
 
 def test_acl_for_a_group_of_senders_on_another_host_is_named():
     lab = lab_with(GROUPS)
-    (problem,), answer = problems(lab), why(lab, "vm1 vm3")
+    (problem,) = problems(lab)
+    answer = why(lab, "vm1 vm3")
     assert "only senders on the receiver's host" in problem["text"] and not pings(lab, "10.0.1.3")
     assert "only senders on the receiver's host" in answer["sentence"] and answer["remedy"] == [problem["fix"]]
     assert "senders" not in why(lab, "vm1 vm3 tcp/80")["sentence"]
@@ -55,7 +56,8 @@ def test_acl_for_a_group_of_senders_on_the_same_host_is_not_reported():
 
 def test_virtual_ip_that_no_parent_may_use_is_named():
     lab = lab_with(f"{VIRTUAL}\nlsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'")
-    (problem,), answer = problems(lab), why(lab, "vm1 10.0.1.48")
+    (problem,) = problems(lab)
+    answer = why(lab, "vm1 10.0.1.48")
     assert "port_security" in answer["sentence"] and problem["text"].endswith(answer["sentence"]) and answer["certain"]
     announce = "node2# ip netns exec vm3 arping -U -c 2 -I vm3 10.0.1.48 || true"
     type_in(lab, announce)

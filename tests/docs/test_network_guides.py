@@ -12,7 +12,9 @@ from pyovn.lab.prompt import Prompt
 from pyovn.lab.topology_file import SMALL, read
 from tests.docs.pages import ROOT, blocks, console, prose
 
-ACLS, DHCP, DIAGNOSE = "docs/guides/acls.md", "docs/guides/dhcp-dns.md", "docs/guides/diagnose.md"
+ACLS = "docs/guides/acls.md"
+DHCP = "docs/guides/dhcp-dns.md"
+DIAGNOSE = "docs/guides/diagnose.md"
 GROUP = "5d1c3a52-0000-4000-8000-000000000001"
 
 

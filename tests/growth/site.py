@@ -80,8 +80,11 @@ class Site:
 
     def add_tenant(self, number):
         """A router with NAT and a load balancer, a switch with an ACL, and a port that sends packets. All names and addresses are new."""
-        switch, router, port = f"switch{number}", f"router{number}", f"port{number}"
-        subnet, mac = f"10.{number}.0", f"02:00:00:00:{number:02x}"
+        switch = f"switch{number}"
+        router = f"router{number}"
+        port = f"port{number}"
+        subnet = f"10.{number}.0"
+        mac = f"02:00:00:00:{number:02x}"
         commands = [
             f"ls-add {switch} -- lr-add {router} -- lrp-add {router} to-{switch} {mac}:01 {subnet}.1/24",
             f"lsp-add-router-port {switch} to-{router} to-{switch} -- set Logical_Router {router} options:chassis=hv",

@@ -129,7 +129,8 @@ class History:
         """Check that a change reaches the southbound database if either ovn-northd is healthy. The check is skipped while the central
         ovn-northd is frozen: the server never probes its Unix socket, so it keeps the lock.
         """
-        plan, site = self.plan, self.site
+        plan = self.plan
+        site = self.site
         apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
         is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart)))
         if is_well and site.is_serving(SERVER) and not plan[f"full {CENTRAL}"] and not plan[f"freeze ovn-northd {CENTRAL}"]:
@@ -147,7 +148,8 @@ class History:
 
     def recover(self, _):
         """End all faults, and wait until the network has converged."""
-        plan, site = self.plan, self.site
+        plan = self.plan
+        site = self.site
         plan.update(HEALTHY)
         site.delay_server(0.0)
         site.follow()
@@ -169,7 +171,8 @@ class History:
 
     def _settle(self):
         """Wait until all hosts have caught up and the only writes are MAC bindings learned from gratuitous ARP."""
-        commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
+        commits = self.rules.commits
+        agents = [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
         self._arrives("hv", "all hosts catch up")
         # Wait until every ovn-controller has written the rows that a full disk had rejected; it retries them only after several
@@ -186,7 +189,8 @@ class History:
         """Check that the physical switch has learned each gateway's current chassis. This must precede the test packets, which would
         update its MAC table.
         """
-        learned, names = self.net.lans["outside"].learned, {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
+        learned = self.net.lans["outside"].learned
+        names = {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
         for row in self.net.rows(sb.PortBinding):
             if re.fullmatch(r"(cr-)?r[ab]x", row.logical_port) and row.chassis:
                 host, _ = learned.get(bytes.fromhex(row.mac[0][:17].replace(":", "")), (names[row.chassis], ""))
@@ -212,7 +216,8 @@ class History:
         and ovs-vswitchd produce the same flows.
         """
         host = self.random.choice(HOSTS)
-        node, commits = self.net.nodes[host], self.rules.commits
+        node = self.net.nodes[host]
+        commits = self.rules.commits
         # After two chassis have claimed one port, the hosts keep reporting that conflict for some time, and ovn-northd copies the
         # report. Wait for it to expire, so that its removal is not counted as a write of the restarted ovn-northd.
         reports = self.site.central.sb.tables["Chassis_Private"].rows
@@ -229,7 +234,8 @@ class History:
         self.net.wait(0.5)
         self._arrives("hv", "all hosts catch up")
         after = Tables(node)
-        lost, new = before.missing_from(after), after.missing_from(before)
+        lost = before.missing_from(after)
+        new = after.missing_from(before)
         self.require("a restart produces the same flows", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]})
 
 

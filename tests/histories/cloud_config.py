@@ -45,7 +45,8 @@ class Piece(NamedTuple):
 
 def changes(old, new):
     """The `ovn-nbctl` commands that turn the configuration `old` into `new`."""
-    before, after = set(old), set(new)
+    before = set(old)
+    after = set(new)
     removed = [piece.remove for piece in reversed(old) if piece not in after and piece.remove]
     return removed + [piece.make for piece in new if piece not in before]
 
@@ -76,7 +77,8 @@ def _balancers(plan, t):
 
 
 def _router(plan, t):
-    router, gateways = plan[f"router {t}"], plan[f"gateways {t}"].split()
+    router = plan[f"router {t}"]
+    gateways = plan[f"gateways {t}"].split()
     if not router:
         return
     yield Piece(router, f"lr-add r{t} -- lrp-add r{t} r{t}x 02:00:00:00:ee:{router}{t} {public(t)}/24", f"lrp-del r{t}x -- lr-del r{t}")
@@ -95,7 +97,8 @@ def _router(plan, t):
 def _switches(plan, t):
     router = plan[f"router {t}"]
     for s in (s for s in "01" if plan[f"switch{s} {t}"]):
-        switch, pool = plan[f"switch{s} {t}"], f"other_config:subnet=10.0.{s}.0/24 other_config:exclude_ips=10.0.{s}.1..10.0.{s}.99"
+        switch = plan[f"switch{s} {t}"]
+        pool = f"other_config:subnet=10.0.{s}.0/24 other_config:exclude_ips=10.0.{s}.1..10.0.{s}.99"
         yield Piece(switch, f"ls-add s{t}{s} -- set logical_switch s{t}{s} {pool}", f"ls-del s{t}{s}")
         if backends(plan, t):
             yield Piece(switch, f"ls-lb-add s{t}{s} in{t}", f"ls-lb-del s{t}{s} in{t}")
@@ -116,7 +119,9 @@ def _ports(plan, t):
 
 
 def _port(plan, vm):
-    t, port, is_dynamic = vm[0], incarnation(plan, vm), plan[f"dynamic {vm}"]
+    t = vm[0]
+    port = incarnation(plan, vm)
+    is_dynamic = plan[f"dynamic {vm}"]
     own = " ".join([mac(plan, vm), "dynamic" if is_dynamic else address(plan, vm), *[address6(plan, vm)] * has_ipv6(plan, vm)])
     yield Piece(port, f"lsp-add s{t}{port[0]} {vm} -- set logical_switch_port {vm} external_ids:born=BORN", f"lsp-del {vm}")
     yield Piece(port, f"lsp-set-addresses {vm} '{own}'")
@@ -128,5 +133,6 @@ def _port(plan, vm):
         yield Piece(port, f"lsp-set-options {vm} requested-chassis={plan[f'host {vm}']}", f"lsp-set-options {vm}")
     if plan[f"router {t}"] and floating(plan, vm):
         is_distributed = "distributed" in plan[f"floating {vm[1]}"] and "only" not in plan[f"gateways {t}"]
-        nat, where = f"r{t} dnat_and_snat {floating(plan, vm)}", f"{vm} 02:00:00:00:dd:{vm}" * is_distributed
+        nat = f"r{t} dnat_and_snat {floating(plan, vm)}"
+        where = f"{vm} 02:00:00:00:dd:{vm}" * is_distributed
         yield Piece(plan[f"router {t}"], f"lr-nat-add {nat} {address(plan, vm)} {where}", f"lr-nat-del {nat}")

@@ -55,7 +55,8 @@ def _between_vms(plan, vm):
 
 
 def _with_translation(plan, vm):
-    tenant, is_backend = vm[0], vm in backends(plan, vm[0])
+    tenant = vm[0]
+    is_backend = vm in backends(plan, vm[0])
     seen = floating(plan, vm) or (plan[f"snat {tenant}"] and public(tenant))
     yield Probe(vm, OUTSIDE, "udp"), {seen and _answer(plan, vm, "outside", "udp", seen)}
     if floating(plan, vm) and not is_backend:
@@ -78,5 +79,6 @@ def _answer(plan, source, target, kind, seen=""):
 
 
 def _admits(plan, source, target, kind):
-    policy, is_member = plan[f"policy {target[0]}"] if plan.get(f"member {target}") else "", plan.get(f"member {source}")
+    policy = plan[f"policy {target[0]}"] if plan.get(f"member {target}") else ""
+    is_member = plan.get(f"member {source}")
     return {"": True, "members": is_member, "tcp": kind == "tcp", "udp": kind != "tcp", "strangers": is_member or kind == "udp6"}[policy]

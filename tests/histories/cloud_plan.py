@@ -76,8 +76,10 @@ PAUSES_S = (0.003, 0.003, 0.03, 0.03, 0.3, 0.3, 3, 12)
 def draw(random, length=100):
     """Random steps. Each seed uses only some kinds of changes and faults, so that rare combinations come up."""
     kinds = ["host", *_some(random, sorted({key.split()[0] for key in CHANGES}))]
-    faults, events = _some(random, sorted(HEALTHY)), _some(random, sorted(EVENTS))
-    steps, active = [], []
+    faults = _some(random, sorted(HEALTHY))
+    events = _some(random, sorted(EVENTS))
+    steps = []
+    active = []
     for dice in (random.random() for _ in range(length)):
         if dice < 0.42:
             kind = random.choice(kinds)
@@ -109,7 +111,8 @@ def _split_gateways(random):
 
 
 def port_returns_while_disconnected(random):
-    vm, host = random.choice(VMS), random.choice(HOSTS)
+    vm = random.choice(VMS)
+    host = random.choice(HOSTS)
     # Move all VMs and gateways off `host`, so that it gets no updates about the tenant and its latest transaction id is older than the
     # port's deletion.
     other = next(each for each in HOSTS if each != host)
@@ -139,7 +142,9 @@ def _some(random, things):
 
 # Values derived from a plan
 
-OUTSIDE, VIP, PORT = "172.16.0.1", "10.9.9.9", 80
+OUTSIDE = "172.16.0.1"
+VIP = "10.9.9.9"
+PORT = 80
 
 
 def exists(plan, vm):

@@ -30,7 +30,10 @@ class Rules:
         """The first violation. It is not raised at once, because the daemons would catch the exception."""
         self.commits = []
         """(Host, change) for each row change since the list was last cleared."""
-        self._keys, self._owners, self._guarded, self._sets = {}, {}, {}, {}
+        self._keys = {}
+        self._owners = {}
+        self._guarded = {}
+        self._sets = {}
         self._switches = {}
         """The ovs-vswitchd instance that was running when each VM was plugged in, keyed by (host, VM)."""
         self._created_ms = {}
@@ -78,7 +81,8 @@ class Rules:
 
     def configured(self):
         """Called when the northbound database has acknowledged the plan's configuration."""
-        plan, self._acknowledged = self.site.plan, self._northbound()
+        plan = self.site.plan
+        self._acknowledged = self._northbound()
         for vm in VMS:
             guard = self._guard(vm)
             if guard and guard[0] == str(self.site.version) and not self._has_lost_keys:
@@ -130,7 +134,8 @@ class Rules:
 
     def _committed(self, host, committed):
         for change in committed.changes:
-            old, new = change.old, change.new
+            old = change.old
+            new = change.new
             if not (type(new) is vswitch.Interface and old is not None and old.statistics != new.statistics):
                 self.commits.append((host, change))
             if type(new) is sb.LogicalFlow:
@@ -174,7 +179,8 @@ class Rules:
         """
         if reported_ms < self._created_ms.get(vm, 0):
             return
-        node, guard = self.site.net.nodes[host], self._guarded.get(vm)
+        node = self.site.net.nodes[host]
+        guard = self._guarded.get(vm)
         port = next((row for row in node.sb.rows(sb.PortBinding).values() if row.logical_port == vm), None)
         if not (guard and port and port.external_ids["born"] == guard[0] and self._switches[host, vm] is node.switch):
             return

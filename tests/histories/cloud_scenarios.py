@@ -19,7 +19,8 @@ def check_deadlines(history, vm, host):
     """Check that a moved VM's port comes up and a new ACL gets its flows in time, while the database server is slow and other tenants
     keep adding routers and ACLs.
     """
-    net, plan = history.net, history.plan
+    net = history.net
+    plan = history.plan
     switch = f"s{vm[0]}{plan[f'subnet {vm}']}"
     for key in (f"switch{plan[f'subnet {vm}']} {vm[0]}", f"router {vm[0]}", f"port {vm}"):
         history.step(key, plan[key] or "1")
@@ -61,7 +62,8 @@ def _missing(history, vm, host):
 
 def check_connections(history, accident, host):
     """Check that a fault of a host's control plane keeps the VMs' conntrack entries and does not interrupt their TCP connections."""
-    site, net = history.site, history.net
+    site = history.site
+    net = history.net
     history.recover("")
     history.flush_neighbors()
     allowed = [

@@ -37,7 +37,9 @@ class Site:
     """
 
     def __init__(self, observer):
-        self.plan, self.observer, self.random = dict(START), observer, Random(0)
+        self.plan = dict(START)
+        self.observer = observer
+        self.random = Random(0)
         self.net = net = Network()
         net.underlay.latency = lambda: self.random.choice(LATENCIES_S)
         for number, host in enumerate(HOSTS, 1):
@@ -89,7 +91,8 @@ class Site:
                 self._follow_host(host)
 
     def _follow_faults(self):
-        net, plan = self.net, self.plan
+        net = self.net
+        plan = self.plan
         for host, node in net.nodes.items():
             if node.running and plan[f"off {host}"]:
                 net.stop(host)
@@ -143,7 +146,9 @@ class Site:
         client.close()
 
     def _follow_host(self, host):
-        plan, node, commands = self.plan, self.net.nodes[host], []
+        plan = self.plan
+        node = self.net.nodes[host]
+        commands = []
         wanted = [Place(host, vm, mac(plan, vm), address(plan, vm), address6(plan, vm)) for vm in VMS if plan[f"host {vm}"] == host]
         for place in [place for place in self.guests if place.host == host and place not in wanted]:
             node.devices.remove(self.guests.pop(place))
@@ -161,7 +166,9 @@ class Site:
             self.make_durable(node.databases, "Open_vSwitch")
 
     def _boot(self, place):
-        vm, gateway, gateway6 = place.vm, f"{place.address.rpartition('.')[0]}.1", f"{place.address6[:-2]}1"
+        vm = place.vm
+        gateway = f"{place.address.rpartition('.')[0]}.1"
+        gateway6 = f"{place.address6[:-2]}1"
         lines = (
             f"netns add {vm}", f"link add {vm} type veth peer name eth0 netns {vm}", f"link set {vm} up",
             f"-n {vm} link set eth0 address {place.mac} up", f"-n {vm} addr add {place.address}/24 dev eth0",
@@ -183,9 +190,13 @@ class Site:
     def send(self, probes, seconds):
         """Send all probes, wait `seconds`, and return the answer to each."""
         guests = {"outside": self.outside, **{place.vm: guest for place, guest in self.guests.items()}}
-        streams, sockets, answers = {}, {}, {}
+        streams = {}
+        sockets = {}
+        answers = {}
         for probe in (probe for probe in probes if probe.source in guests):
-            guest, to, text = guests[probe.source], ip_address(probe.to), f"from {probe.source} to {probe.to}".encode()
+            guest = guests[probe.source]
+            to = ip_address(probe.to)
+            text = f"from {probe.source} to {probe.to}".encode()
             if probe.kind == "tcp":
                 streams[probe] = guest.open_tcp(to, PORT)
                 streams[probe].send(text, self.net.now)

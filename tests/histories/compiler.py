@@ -32,7 +32,8 @@ STARTS = (("26.03", "26.03"), ("26.03", "26.03"), ("26.03", None), ("23.03", "23
 PATIENCE_S = 40.0
 """The timeout for a change to take effect: long enough to detect a dead connection and reconnect."""
 
-ROLES, DATABASES = ("active", "active", "standby"), ("nb", "sb")
+ROLES = ("active", "active", "standby")
+DATABASES = ("nb", "sb")
 PAUSES_S = (0, 0, 0.003, 0.01, 0.03, 0.3, 0.3, 2)
 
 REFUSABLE = (
@@ -141,7 +142,8 @@ class History:
         if has_refused:
             self.sync()
         site.heal([] if any(each.process.alive for each in site.compilers.values()) else ["a"])
-        site.nb.refused, site.sb.refused = {}, {}
+        site.nb.refused = {}
+        site.sb.refused = {}
         self.run(OLD_FAULT_S if has_refused else 0)
         self.edit("forbid", 0)
         assert self.sync(), "no change takes effect after healing"
@@ -167,7 +169,8 @@ class History:
 
 
 def _accident(random):
-    role, database = random.choice(ROLES), random.choice(DATABASES)
+    role = random.choice(ROLES)
+    database = random.choice(DATABASES)
     return random.choice((
         [["cut", role, database]], [["stall", role, database]], [["freeze", role]], [["kill", role]], [["restart", role]],
         [["hand_over"]], [["hand_over"]], [["restart_server", database]], [["fill_disk", database]], [["back_up", database]],
@@ -180,11 +183,13 @@ def draw(random):
     """Choose random steps. A few edits are favored so that they interact, and for one seed in three the server rejects some
     transactions.
     """
-    steps, edits = [], [edit.__name__ for edit in (*NORTHBOUND, *SOUTHBOUND)]
+    steps = []
+    edits = [edit.__name__ for edit in (*NORTHBOUND, *SOUTHBOUND)]
     edits += 8 * random.sample(edits, 3)
     refusal_at = random.randrange(-50, 25)
     for number in range(30):
-        kind, seed = random.random(), random.randrange(10_000)
+        kind = random.random()
+        seed = random.randrange(10_000)
         if number == refusal_at:
             steps.append(["refuse", random.choice(REFUSABLE), random.choice((1, 2, 3, 10)), random.random() < 0.9])
         if kind < 0.2:
@@ -196,7 +201,8 @@ def draw(random):
         steps += [["wait", pause_s]] if (pause_s := random.choice(PAUSES_S)) else []
     if random.random() < 0.15:
         # Return the lock to the first ovn-northd after the second has changed keys, addresses or tags.
-        name, seed = random.choice(("toggle_key", "toggle_key", "pass_on_address", "pass_on_tag")), random.randrange(10_000)
+        name = random.choice(("toggle_key", "toggle_key", "pass_on_address", "pass_on_tag"))
+        seed = random.randrange(10_000)
         steps += [["heal"], ["sync"], ["hand_over"], *2 * [["edit", name, seed], ["sync"]], ["hand_over"]]
     return steps
 

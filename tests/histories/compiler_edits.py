@@ -11,7 +11,9 @@ from pyovn.ovsdb.operation import EVERY, Delete, Insert, Mutate, Mutation, Named
 from pyovn.ovsdb.row import values_of
 from pyovn.schemas import nb, sb
 
-Port, Switch, Router = nb.LogicalSwitchPort, nb.LogicalSwitch, nb.LogicalRouter
+Port = nb.LogicalSwitchPort
+Switch = nb.LogicalSwitch
+Router = nb.LogicalRouter
 
 
 def _update(row, **columns):
@@ -118,7 +120,8 @@ def replace_switch(site, random):
 
 
 def attach_balancers(site, random):
-    group, switch = _some(site.nb, nb.LoadBalancerGroup, random), _some(site.nb, Switch, random)
+    group = _some(site.nb, nb.LoadBalancerGroup, random)
+    switch = _some(site.nb, Switch, random)
     return [_set_or_clear(switch, "load_balancer_group", group.uuid)]
 
 
@@ -165,7 +168,8 @@ NORTHBOUND = (
 def join(site, random):
     """Add a chassis that uses Geneve, uses VXLAN, or belongs to another availability zone."""
     number = random.randrange(2, 5)
-    name, config = f"hv{number}", dict.fromkeys(FEATURES.values(), "true") | ({"is-remote": "true"} if number == 4 else {})
+    name = f"hv{number}"
+    config = dict.fromkeys(FEATURES.values(), "true") | ({"is-remote": "true"} if number == 4 else {})
     encap = Insert(sb.Encap, {"type": "vxlan" if number == 3 else "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "encap")
     chassis = Insert(sb.Chassis, {"name": name, "other_config": config, "encaps": (Named("encap"),)}, "chassis")
     return [encap, chassis, Insert(sb.ChassisPrivate, {"name": name, "chassis": Named("chassis")})]
@@ -187,7 +191,8 @@ def claim(site, random):
 def learn(site, random):
     """Add a learned neighbor and route on a router port, or FDB entries on the first port of every datapath."""
     datapaths = {row.uuid: row for row in site.sb.rows(sb.DatapathBinding)}
-    mac, ip = f"02:00:00:00:02:{random.randrange(256):02x}", f"10.0.0.{random.randrange(256)}"
+    mac = f"02:00:00:00:02:{random.randrange(256):02x}"
+    ip = f"10.0.0.{random.randrange(256)}"
     if random.random() < 0.5:
         keys = [datapaths[row.datapath].tunnel_key for row in site.sb.rows(sb.PortBinding) if row.tunnel_key == 1]
         return [Insert(sb.FDB, {"mac": mac, "dp_key": key, "port_key": 1}) for key in keys]
@@ -205,7 +210,8 @@ def report_status(site, random):
 def damage(site, random):
     """Delete, duplicate or modify one of ovn-northd's rows, as a careless operator might."""
     table = random.choice((sb.LogicalFlow, sb.LogicalFlow, sb.MulticastGroup, sb.LogicalDPGroup, sb.DHCPOptions, sb.HAChassisGroup))
-    row, other = _some(site.sb, table, random), _some(site.sb, table, random)
+    row = _some(site.sb, table, random)
+    other = _some(site.sb, table, random)
     column = random.choice(list(values_of(row)))
     changed = _update(row, **{column: getattr(other, column)})
     return [random.choice((Delete(table, by_uuid(row.uuid)), Insert(table, values_of(row)), changed))]

@@ -88,7 +88,8 @@ class Grounds:
         return row.addresses, self._holder[uuid].uuid, self._prefix
 
     def _address(self, uuid, address):
-        row, config = self._ports.get(uuid), self._holder[uuid].other_config if uuid in self._ports else {}
+        row = self._ports.get(uuid)
+        config = self._holder[uuid].other_config if uuid in self._ports else {}
         if "subnet" not in config or any(text.startswith("dynamic ") and text != f"dynamic {address}" for text in row.addresses):
             return None
         subnet = IPv4Network(config["subnet"], strict=False)
@@ -106,7 +107,8 @@ def held_twice(site):
     ports = {row.uuid: row for row in site.nb.rows(nb.LogicalSwitchPort)}
     in_use = {port for row in site.nb.rows(nb.LogicalRouter) if row.enabled is not False for port in row.ports}
     routers = {row.name: row.networks for row in site.nb.rows(nb.LogicalRouterPort) if row.uuid in in_use and not row.peer}
-    dynamic, static = Counter(), set()
+    dynamic = Counter()
+    static = set()
     for switch in site.nb.rows(nb.LogicalSwitch):
         for row in map(ports.get, switch.ports):
             words = (row.dynamic_addresses or "").split()

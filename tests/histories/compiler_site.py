@@ -86,7 +86,8 @@ class Connection(Replica):
         return changes
 
     def transact(self, operations):
-        subjects, (before, reply) = by_subject(operations), self.last or (None, None)
+        subjects = by_subject(operations)
+        before, reply = self.last or (None, None)
         is_refused = reply is not None and reply.error is not None and reply.error.tag == "constraint violation"
         assert not (is_refused and operations and subjects == before), f"repeated after: {reply.error}"
         self.last = subjects, super().transact(operations)
@@ -115,7 +116,9 @@ class Server:
     """
 
     def __init__(self, site, name, file, on_commit):
-        self._site, self.name, self._on_commit = site, name, on_commit
+        self._site = site
+        self.name = name
+        self._on_commit = on_commit
         self.disk = Disk()
         self._world = site.simulation.world(self.disk, schemas.classes_for)
         write_new(self.disk, name, file) if file else create_file(self._world, name, schema_of(MODULES[name]))
@@ -157,7 +160,8 @@ class Server:
         try:
             return change(*arguments)
         finally:
-            self.disk.is_full, self._is_client = is_full, False
+            self.disk.is_full = is_full
+            self._is_client = False
 
     def transact(self, *operations):
         """Run a client's transaction, ignoring any error."""

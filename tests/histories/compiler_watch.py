@@ -62,7 +62,8 @@ class Watch:
         self._is_asked = not others and first.table is nb.NBGlobal and first.new.nb_cfg == self.last_cfg != first.old.nb_cfg
         if database == "sb":
             return
-        now, grounds = holdings(self.site), Grounds(self.site)
+        now = holdings(self.site)
+        grounds = Grounds(self.site)
         self._held = {key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held}
         if not others and first.table is nb.LogicalSwitchPort and first.old and first.new:
             # From now on, also check a tag or address that the client chose itself. It cannot conflict, because dynamic allocation
@@ -88,7 +89,8 @@ class Watch:
                     self._check_complete()
 
     def _ports_of_fdb(self):
-        keys, owner = {row.uuid: row.tunnel_key for row in self.site.sb.rows(sb.DatapathBinding)}, owners(self.site)
+        keys = {row.uuid: row.tunnel_key for row in self.site.sb.rows(sb.DatapathBinding)}
+        owner = owners(self.site)
         ports = {(keys[row.datapath], row.tunnel_key): (owner[row.datapath], row.logical_port) for row in self.site.sb.rows(sb.PortBinding)}
         return {row.uuid: ports.get((row.dp_key, row.port_key)) for row in self.site.sb.rows(sb.FDB)}
 

@@ -24,7 +24,8 @@ class Host:
     """A simulated host with one process. `start` creates a new process."""
 
     def __init__(self, wires, name):
-        self.wires, self.name = wires, name
+        self.wires = wires
+        self.name = name
         self.process = None
 
     @property
@@ -48,7 +49,8 @@ class ServerHost(Host):
         super().__init__(wires, name)
         self.disk = Disk()
         self.world = wires.simulation.world(self.disk, classes_for)
-        self.databases, self._remembers = databases, remembers
+        self.databases = databases
+        self._remembers = remembers
         self.daemon = None
 
     def start(self):
@@ -92,12 +94,15 @@ class ClientHost(Host):
 
     def __init__(self, wires, name, server, port, **how):
         super().__init__(wires, name)
-        self.server, self.port, self._how = server, port, how
+        self.server = server
+        self.port = port
+        self._how = how
         self.copy = self.replica = self.mirror = None
 
     def start(self):
         super().start()
-        self.copy, self.mirror = Copy(NAME, classes_for(NEW), dict.fromkeys(NEW.tables, EVERYTHING)), {}
+        self.copy = Copy(NAME, classes_for(NEW), dict.fromkeys(NEW.tables, EVERYTHING))
+        self.mirror = {}
         self.replica = self.wires.link(self.process, _Replica(self.copy, [f"tcp:{self.server}:{self.port}"], **self._how))
 
 
@@ -111,9 +116,12 @@ class Command:
     """
 
     def __init__(self, wires, server, run):
-        self._remote, self._run = f"tcp:{server}:{FIXED_PORT}", run
+        self._remote = f"tcp:{server}:{FIXED_PORT}"
+        self._run = run
         self._process = Process(wires.simulation, "operator")
-        self._effects, self._framer, self._replies = [Open(self._remote)], Framer(), []
+        self._effects = [Open(self._remote)]
+        self._framer = Framer()
+        self._replies = []
         self._stream = None
         wires.link(self._process, self)
 

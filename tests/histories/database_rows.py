@@ -10,7 +10,9 @@ from pyovn.ovsdb.data.schema import canonical
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.row import tables_for
 
-NAME, OTHER, ROLE = "site", "other", "chassis"
+NAME = "site"
+OTHER = "other"
+ROLE = "chassis"
 PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT = 2, 3, 4
 """The TCP ports that the initial Connection rows listen on."""
 FIXED_PORT = 1
@@ -31,7 +33,8 @@ def _root(**columns):
     return {"isRoot": True, "columns": columns}
 
 
-STRING, BOOLEAN = {"type": "string"}, {"type": "boolean"}
+STRING = {"type": "string"}
+BOOLEAN = {"type": "boolean"}
 
 
 def _schema(version, **more):
@@ -48,7 +51,8 @@ def _schema(version, **more):
     return schema_from_json({"name": NAME, "version": version, "tables": tables})
 
 
-OLD, NEW = _schema("1.0.0"), _schema("2.0.0", note=STRING)
+OLD = _schema("1.0.0")
+NEW = _schema("2.0.0", note=STRING)
 OTHER_SCHEMA = schema_from_json({"name": OTHER, "version": "1.0.0", "tables": {"Secret": _root(name=STRING)}})
 
 _classes = {}

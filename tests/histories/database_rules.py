@@ -38,7 +38,8 @@ class Rules(logging.Handler):
         self._simulation = simulation
         self.writes = {}
         self.states = []
-        self._positions, self._stored = {}, set()
+        self._positions = {}
+        self._stored = set()
         self._durable = 0
         """The index of the last state that is certain to be on disk."""
         self._faults = {}

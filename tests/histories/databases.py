@@ -31,7 +31,8 @@ from tests.histories.network import Wires
 from tests.histories.seeds import Histories
 from tests.histories.simulation import Simulation
 
-FILE, LOCK = "site.db", "the_lock"
+FILE = "site.db"
+LOCK = "the_lock"
 SERVERS = ("source", "relay", "backup")
 CLIENTS = {
     "admin": ("source", PLAIN_PORT), "standby": ("source", FIXED_PORT), "reader": ("source", READ_ONLY_PORT),
@@ -64,7 +65,9 @@ class Site:
             name: ClientHost(self.wires, name, *where, probe_interval_s=random.choice((0, 5))) for name, where in CLIENTS.items()
         }
         self.hosts, self.source = self.servers | self.clients, self.servers["source"]
-        self.backups, self._has_lost_power, self._burst = [], False, (None, 0)
+        self.backups = []
+        self._has_lost_power = False
+        self._burst = (None, 0)
         self._create_files()
 
     def _create_files(self):
@@ -94,7 +97,8 @@ class Site:
     # Steps of clients
 
     def write(self, name, what, wait="", durable=False):
-        client, word = self.clients[name], f"w{len(self.rules.writes)}"
+        client = self.clients[name]
+        word = f"w{len(self.rules.writes)}"
         if client.is_running and client.replica.connected:
             operations = [*([WAITS[wait]] if wait and what != "secret" else []), *WRITES[what](word, name)]
             operations += [{"op": "comment", "comment": word}, {"op": "commit", "durable": durable}]
@@ -298,7 +302,10 @@ def _play_on(site, steps):
     return site.simulation.random.getrandbits(64)
 
 
-HOST, CLIENT, BOTH, MOSTLY = "any of the history's hosts", "any of its clients", (False, True), (False, True, True)
+HOST = "any of the history's hosts"
+CLIENT = "any of its clients"
+BOTH = (False, True)
+MOSTLY = (False, True, True)
 STEPS = {
     "lock": [("admin", "standby", "reader", "alice"), MOSTLY],
     "be_plain": [CLIENT],
@@ -344,7 +351,8 @@ def draw(random):
     writes = [*writes, *writes, *random.sample(sorted(WRITES), 2)]
     clients = [random.choice(("admin", "far-admin")), random.choice(("bob", "alice")), random.choice(sorted(CLIENTS))]
     choices = {CLIENT: clients, HOST: [*clients, *random.choices(SERVERS, k=3)]}
-    pauses, steps = random.choice(PAUSES_S), []
+    pauses = random.choice(PAUSES_S)
+    steps = []
     for _ in range(random.randint(15, 40)):
         if random.random() < 0.5:
             step = ["write", random.choice(clients), random.choice(writes), random.choice(("", "", "", *WAITS)), random.random() < 0.3]

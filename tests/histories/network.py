@@ -68,7 +68,8 @@ class _Socket:
     """One end of a connection. `incoming` queues (arrival time, segment); a segment of b"" means end of stream, and None a reset."""
 
     def __init__(self, process, path):
-        self.process, self.path = process, path
+        self.process = process
+        self.path = path
         self.peer = None
         self.incoming = deque()
         self.unread = 0
@@ -137,7 +138,9 @@ class _Attempt:
     """A connection that is being opened. It poses as a socket that becomes readable as soon as the path is not stalled."""
 
     def __init__(self, wires, stream, remote):
-        self._wires, self._stream, self._remote = wires, stream, remote
+        self._wires = wires
+        self._stream = stream
+        self._remote = remote
         self._process = stream._loop
         self._path = wires.path(self._process.host, remote.host)
         self._arrival = self._process.now() + wires.simulation.random.choice(LATENCIES_S)
@@ -157,8 +160,10 @@ class _Attempt:
         if listener is None:
             self._stream.fail("Connection refused")
         elif self._stream.user is not None:
-            near, far = _Socket(self._process, self._path), _Socket(listener.process, self._path)
-            near.peer, far.peer = far, near
+            near = _Socket(self._process, self._path)
+            far = _Socket(listener.process, self._path)
+            near.peer = far
+            far.peer = near
             listener.process.post(lambda: listener.accept(far))
             self._stream._sock = near
             self._stream.begin()
@@ -170,7 +175,10 @@ class _Listener:
     def __init__(self, wires, process, port, accept):
         if (process.host, port) in wires.listeners:
             raise RemoteError("Address already in use")
-        self._wires, self.process, self.port, self._accept = wires, process, port, accept
+        self._wires = wires
+        self.process = process
+        self.port = port
+        self._accept = accept
         wires.listeners[process.host, port] = self
         process.sockets[self] = None
 

@@ -162,7 +162,8 @@ def _no_logged_exceptions():
     """Raise the first exception that was logged in the block. Meanwhile the test suite's handler on the `failure` logger is removed; it
     would end the test at once, before the steps are shrunk.
     """
-    collector, left_out = _ErrorCollector(), logging.getLogger("failure")
+    collector = _ErrorCollector()
+    left_out = logging.getLogger("failure")
     handlers, left_out.handlers = left_out.handlers, []
     forget_logged()
     logging.root.addHandler(collector)

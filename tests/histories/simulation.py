@@ -67,7 +67,10 @@ class Process:
         self.wake_at = simulation.now
         self._idle_at = simulation.now
         self._busy_turns = 0
-        self._tasks, self._posted, self._readers, self._writers = [], [], {}, {}
+        self._tasks = []
+        self._posted = []
+        self._readers = {}
+        self._writers = {}
         simulation.processes.append(self)
 
     @property
@@ -87,7 +90,8 @@ class Process:
     def iterate(self):
         """One iteration of the event loop: handle the ready sockets, then call `turn` on each task."""
         now = self.now()
-        self._idle_at, self.wake_at = now + TURN_S, NEVER
+        self._idle_at = now + TURN_S
+        self.wake_at = NEVER
         posted, self._posted = self._posted, []
         for call in posted:
             call()

@@ -13,7 +13,8 @@ hosts: 2
 switch: {red: {subnet: 10.0.0.0/24}}
 vm: {a: {switch: red, host: node2}}
 """
-BACK_UP, RESTORE = "ovsdb-client backup unix:ovnsb_db.sock >sb.backup", "ovsdb-client restore unix:ovnsb_db.sock <sb.backup"
+BACK_UP = "ovsdb-client backup unix:ovnsb_db.sock >sb.backup"
+RESTORE = "ovsdb-client restore unix:ovnsb_db.sock <sb.backup"
 FILE = "/var/lib/ovn/ovnsb_db.db"
 SECRET = b"only for b"
 
@@ -36,7 +37,8 @@ ACCIDENTS = {"restart": lambda net: None, "restore": lambda net: net.must("node1
 def test_packets_for_a_deleted_port_reach_no_other_vm(deleted, accident):
     net = load(NETWORK)
     net.must("node1", BACK_UP)
-    sender, former = net.vms["a"], net.vm("b", "red", host="node1")
+    sender = net.vms["a"]
+    former = net.vm("b", "red", host="node1")
     assert sender.ping(former).received
     net.stop("node2", "ovn-controller")
     net.must("node1", "ovn-nbctl --wait=sb " + ("lsp-del b" if deleted == "port" else "ls-del red"))

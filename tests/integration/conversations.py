@@ -23,9 +23,15 @@ from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program.nat import DNAT, SNAT
 
-FIN, SYN, RST, ACK = 1, 2, 4, 16
+FIN = 1
+SYN = 2
+RST = 4
+ACK = 16
 MACS = bytes.fromhex("020000000002020000000001")
-SOL_PACKET, PACKET_AUXDATA, PACKET_IGNORE_OUTGOING, ETH_P_ALL = 263, 8, 23, 3
+SOL_PACKET = 263
+PACKET_AUXDATA = 8
+PACKET_IGNORE_OUTGOING = 23
+ETH_P_ALL = 3
 PATIENCE_S = float(os.environ.get("PATIENCE", "60"))
 TALKS = (
     (SYN, SYN | ACK, ACK, ACK, FIN | ACK, FIN | ACK, ACK),
@@ -117,7 +123,8 @@ def converse(dice, port, sockets):
     family = dice.choice([4, 6])
     protocol = dice.choice([TCP, TCP, UDP, ICMP if family == 4 else ICMPV6])
     ends = [(0x0A000000 if family == 4 else 0xFD << 120) + each for each in (dice.randrange(20, 250), 5)]
-    numbers, arrived = [1000, 5000], b""
+    numbers = [1000, 5000]
+    arrived = b""
     for turn, what in enumerate(dice.choice(TALKS)):
         side = turn % 2
         if what == SYN:
@@ -148,7 +155,8 @@ def summed(family, ends, protocol, payload):
 def answer(family, packet, segment):
     """Build the reply to `packet`, using the addresses and ports with which it arrived after NAT."""
     size, at, protocol = (4, 12, packet[9]) if family == 4 else (16, 8, packet[6])
-    ends, payload = (int.from_bytes(packet[at + size : at + 2 * size]), int.from_bytes(packet[at : at + size])), packet[at + 2 * size :]
+    ends = (int.from_bytes(packet[at + size : at + 2 * size]), int.from_bytes(packet[at : at + size]))
+    payload = packet[at + 2 * size :]
     if segment[2] == "error":
         return summed(family, ends, ICMP if family == 4 else ICMPV6, bytes((3 if family == 4 else 1, 3)) + bytes(6) + packet)
     if protocol in (TCP, UDP):
@@ -175,7 +183,8 @@ def main(providers):
 
     run("ovs-vsctl", *DATAPATH_ROW)
     run("ovs-vsctl", *POLICIES)
-    seeds, first = int(os.environ.get("PYOVN_SEEDS", "2")), []
+    seeds = int(os.environ.get("PYOVN_SEEDS", "2"))
+    first = []
     for provider in providers:
         run("ovs-vsctl", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
         assert provider in run("ovs-appctl", "dpif/show-provider").partition("(")[0].lower()

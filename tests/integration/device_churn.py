@@ -25,8 +25,11 @@ from tests.waiting import PATIENCE_S, eventually
 PORTS = {f"churn{number}": number for number in range(1, 5)}
 NAMES = (*PORTS, "spare")
 INDEXES = range(500, 506)
-WITNESS, ETH_TYPE = 99, 0x88B5
-TUNSETIFF, TUNSETIFINDEX, TAP_WITHOUT_HEADER = 0x400454CA, 0x400454DA, 0x1002
+WITNESS = 99
+ETH_TYPE = 0x88B5
+TUNSETIFF = 0x400454CA
+TUNSETIFINDEX = 0x400454DA
+TAP_WITHOUT_HEADER = 0x1002
 FLOWS = "in_port={0},actions=mod_dl_dst:2:0:0:0:0:{0},{1}\nin_port={1},dl_dst=2:0:0:0:0:{0},actions={0}\n"
 DESCRIPTIONS = {"ebpf": "eBPF", "python": "Python", "module": "Linux"}
 
@@ -81,7 +84,11 @@ def send(wire, number, token):
 
 class Churn:
     def __init__(self, seed, cleanup):
-        self.random, self.serial, self.devices, self.ports, self.steps = random.Random(seed), count(), [], set(PORTS), []
+        self.random = random.Random(seed)
+        self.serial = count()
+        self.devices = []
+        self.ports = set(PORTS)
+        self.steps = []
         self.switch = int(Path(os.environ["OVS_RUNDIR"], "ovs-vswitchd.pid").read_text())
         self.far, self.away = (self._namespace(cleanup) for _ in range(2))
         self.stacks = {False: listener(""), True: listener(self.away)}

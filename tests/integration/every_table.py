@@ -17,8 +17,12 @@ from tests.northd import cells
 from tests.northd.differential import row_to_json
 from tests.waiting import PATIENCE_S, eventually
 
-NB, SB, IC_NB, IC_SB = "OVN_Northbound", "OVN_Southbound", "OVN_IC_Northbound", "OVN_IC_Southbound"
-SWITCH, VTEP = "Open_vSwitch", "hardware_vtep"
+NB = "OVN_Northbound"
+SB = "OVN_Southbound"
+IC_NB = "OVN_IC_Northbound"
+IC_SB = "OVN_IC_Southbound"
+SWITCH = "Open_vSwitch"
+VTEP = "hardware_vtep"
 
 REMOTES = (
     f"{NB},NB_Global,connections", f"{SB},SB_Global,connections", f"{IC_NB},IC_NB_Global,connections", f"{IC_SB},IC_SB_Global,connections",
@@ -90,12 +94,14 @@ class Host:
     """The daemons, and a connection to their one database server."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.remote = folder, f"unix:{folder}/db.sock"
+        self.folder = folder
+        self.remote = f"unix:{folder}/db.sock"
         self.processes: dict[str, subprocess.Popen] = {}
         self.is_northd_paused = False
         self._environment = os.environ | {f"OV{p}_{kind}DIR": str(folder) for p in "SN" for kind in ("RUN", "LOG", "DB", "SYSCONF")}
         self._environment["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-        self._numbers, self._read = count(1), dict[str, int]()
+        self._numbers = count(1)
+        self._read = dict[str, int]()
         self._server = socket.socket(socket.AF_UNIX)
 
     def start(self) -> None:
@@ -177,9 +183,11 @@ class Host:
 
     def _new_row(self, database: str, name: str, uuid_name: str) -> list[dict]:
         """The operations that insert a row, and refer to it unless its table is a root."""
-        tables, row = declared_schema(database).tables, {}
+        tables = declared_schema(database).tables
+        row = {}
         for column in tables[name].columns.values():
-            key, value = column.type.key, column.type.value
+            key = column.type.key
+            value = column.type.value
             if key.ref_table and value is None and (column.type.min or name in EXAMPLES):
                 self.fill(database, key.ref_table)
                 row[column.name] = self.rows(database, key.ref_table, "_version")[0]["_uuid"]
@@ -191,7 +199,8 @@ class Host:
     def _reference(self, database: str, name: str, uuid: list) -> list[dict]:
         for table in declared_schema(database).tables.values():
             for column in table.columns.values():
-                key, value = column.type.key, column.type.value
+                key = column.type.key
+                value = column.type.value
                 target = value or key
                 if target.ref_table == name and not target.weak and self.fill(database, table.name):
                     where = [["_uuid", "==", self.rows(database, table.name, "_version")[0]["_uuid"]]]

@@ -54,9 +54,11 @@ def install(report_file):
 
 
 def _can_wait(function):
-    owner, name = getattr(function, "__self__", None), function.__name__
+    owner = getattr(function, "__self__", None)
+    name = function.__name__
     if isinstance(owner, _socket.socket):
-        family, protocol = _socket.socket.family.__get__(owner), owner.proto
+        family = _socket.socket.family.__get__(owner)
+        protocol = owner.proto
         return (family == _socket.AF_NETLINK and protocol != NETLINK_GENERIC and name.startswith("send")) or (
             family == _socket.AF_PACKET and name == "close"
         )

@@ -32,7 +32,8 @@ class Network:
     """A shell with the functions of `hosts.sh`, and the namespaces that it creates."""
 
     def __init__(self, folder: Path, programs: Path = OURS, **settings: str) -> None:
-        self.id, self.folder = f"pyovn{os.getpid()}n{next(NUMBERS)}", folder
+        self.id = f"pyovn{os.getpid()}n{next(NUMBERS)}"
+        self.folder = folder
         write(folder / "schemas")
         environment = {
             "PATH": f"{programs}:{SYSTEM_PATH}",

@@ -16,7 +16,9 @@ WINDOW = 32
 """The maximum number of requests sent after the last answered one."""
 PATIENCE_S = 120
 ECHO = struct.Struct("!BBHHH")
-ECHO_REPLY, ECHO_REQUEST, IDENTIFIER = 0, 8, 1
+ECHO_REPLY = 0
+ECHO_REQUEST = 8
+IDENTIFIER = 1
 IP_HEADER = 20
 
 
@@ -54,7 +56,8 @@ class Pings:
 
 
 def main(interval_s, address):
-    stopped, pings = [], Pings(address)
+    stopped = []
+    pings = Pings(address)
     signal.signal(signal.SIGTERM, lambda number, frame: stopped.append(number))
     print("pinging", flush=True)
     while (not stopped or pings.sent < MIN_REQUESTS) and pings.wait(lambda: pings.sent - pings.latest_answered >= WINDOW):

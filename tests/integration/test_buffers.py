@@ -17,7 +17,10 @@ from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-ETH_P_IP, SOL_PACKET, PACKET_VNET_HDR, UDP_SEGMENT = 0x0800, 263, 15, 103
+ETH_P_IP = 0x0800
+SOL_PACKET = 263
+PACKET_VNET_HDR = 15
+UDP_SEGMENT = 103
 HEADERS = 14 + 20 + 8
 
 

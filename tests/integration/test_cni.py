@@ -70,9 +70,11 @@ def runtime(own_namespace, tmp_path):
 
 
 def test_cni_add_connects_containers_and_cni_check_detects_a_removed_route(runtime):
-    a, b = runtime.a, runtime.b
+    a = runtime.a
+    b = runtime.b
     runtime.sh("ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1")
-    first, _ = runtime.cni("ADD", a), runtime.cni("ADD", b)
+    first = runtime.cni("ADD", a)
+    _ = runtime.cni("ADD", b)
     for address in (*(each["address"].partition("/")[0] for each in first["ips"]), "10.5.0.1", "fd05::1"):
         runtime.sh(f"ip netns exec {b} ping -c 1 -w {PATIENCE_S} {address}")
     (link,) = json.loads(runtime.sh(f"ip -j -n {a} link show eth0"))

@@ -18,7 +18,10 @@ from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
+TABLE = 900
+SERVER = 200
+REMOTE = 201
+SHARED = 9
 GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3
 """Local clients. Each client's conntrack zone has the same number as the client."""
 FAR_GREEDY, FAR_QUIET, CROWD = 4, 5, range(64, 192)
@@ -30,7 +33,9 @@ class Bridge:
     """A bridge that forwards all packets from p1 to p2. Connections to `REMOTE` are also tracked in the conntrack zone `SHARED`."""
 
     def __init__(self, lab, provider, near, far):
-        self.lab, self._near, self._far = lab, near, far
+        self.lab = lab
+        self._near = near
+        self._far = far
         self.prefix = "ebpf_" * (provider == "ebpf")
 
     def passes(self, frame):
@@ -40,7 +45,8 @@ class Bridge:
         return len(list(iter(lambda: self._far.recv(2000), MARKER))) > 0
 
     def connect(self, client, port, server=SERVER):
-        out, back = (port, 80), (80, port)
+        out = (port, 80)
+        back = (80, port)
         handshake = (client, server, out, SYN, 1), (server, client, back, SYN | ACK, 1), (client, server, out, ACK, 2)
         return all(self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake)
 

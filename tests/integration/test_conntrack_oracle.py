@@ -23,7 +23,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
 KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
 """Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
-RST, ACK = 4, 16
+RST = 4
+ACK = 16
 ENDS = Ends(family=6, protocol=6, src=2, dst=20, sport=5060, dport=80)
 INEXACT_RESET = Script(
     [

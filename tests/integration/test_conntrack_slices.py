@@ -28,7 +28,8 @@ from tests.vswitch.board import make_board
 
 pytestmark = pytest.mark.integration
 
-COUNT, MAX_SLICE = 1500, 300
+COUNT = 1500
+MAX_SLICE = 300
 SERVERS = {4: 0x0A000001, 6: 0xFD00 << 112 | 1}
 REQUESTS = (
     CtFlush(zone=9),
@@ -58,7 +59,8 @@ def connections(now):
 
 @pytest.fixture
 def python():
-    datapath, now = make_board().switch.userspace, time.monotonic()
+    datapath = make_board().switch.userspace
+    now = time.monotonic()
     for each in connections(now):
         entry.add(datapath.conntrack, each, now)
     return datapath.connections
@@ -98,13 +100,15 @@ def in_linux(own_namespace):
 
 @pytest.mark.parametrize("name", ["python", "in_ebpf", "in_linux"])
 def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regularly(request, name):
-    tracker, now = request.getfixturevalue(name), time.monotonic()
+    tracker = request.getfixturevalue(name)
+    now = time.monotonic()
     left = list(connections(now))
     assert max(len(list(run)) for is_pause, run in groupby(tracker.dump(None, now), lambda each: each is None) if not is_pause) <= MAX_SLICE
     assert sum(each is not None for each in tracker.dump(1, now)) == COUNT // 3
     for flush in REQUESTS:
         list(tracker.flush(flush))
-        before, left = len(left), [each for each in left if not matches(flush, each.original, each.reply, each.mark, each.label)]
+        before = len(left)
+        left = [each for each in left if not matches(flush, each.original, each.reply, each.mark, each.label)]
         assert len(left) < before or flush.zone == 9
         assert {each.original for each in tracker.dump(None, now) if each} == {each.original for each in left}, flush
         assert sum(tracker.count(now)) == len(left)
@@ -112,13 +116,15 @@ def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regula
 
 @pytest.mark.parametrize("name", ["python", "in_ebpf", "in_linux"])
 def test_large_conntrack_flush_yields_to_the_event_loop_before_it_finishes(request, name):
-    tracker, now = request.getfixturevalue(name), time.monotonic()
+    tracker = request.getfixturevalue(name)
+    now = time.monotonic()
     assert any(0 < sum(tracker.count(now)) < COUNT for _ in tracker.flush(CtFlush()))
 
 
 @pytest.mark.parametrize(("name", "provider"), [("in_ebpf", ebpf), ("in_linux", module)])
 def test_flush_filter_is_evaluated_in_the_kernel_not_in_python(request, monkeypatch, name, provider):
-    tracker, compared = request.getfixturevalue(name), []
+    tracker = request.getfixturevalue(name)
+    compared = []
     monkeypatch.setattr(provider, "matches", lambda *arguments: compared.append(arguments))
     list(tracker.flush(CtFlush(4, TCP, None, CtTuple(dst=SERVERS[4] + 77, dst_port=80))))
     assert not compared

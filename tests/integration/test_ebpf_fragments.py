@@ -100,7 +100,8 @@ def test_fragments_of_any_size_and_order_are_translated_in_the_kernel(hosts, end
     for number, size in enumerate(
         [65507, 1272, 1273, 16000, *(dice.randrange(1, 1 << dice.randrange(8, 16)) + 100 for _ in range(60))], 10
     ):
-        data, extension = dice.randbytes(size), bytes(6) * (dice.random() < 0.3)
+        data = dice.randbytes(size)
+        extension = bytes(6) * (dice.random() < 0.3)
         mtu = dice.randrange(max(88, size // 100), min(size + 20, 1500))
         sent = pieces(datagram(family, data, number, extension=extension), mtu, number)
         dice.shuffle(sent)
@@ -116,7 +117,8 @@ def test_overlapping_and_malformed_fragments_are_counted_and_treated_as_in_linux
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     first, second, last = pieces(datagram(4, bytes(3000), 10))
-    overlapping, short = pieces(datagram(4, bytes(3000), 10), 1000)[1], pieces(datagram(4, bytes(1600), 10))[1]
+    overlapping = pieces(datagram(4, bytes(3000), 10), 1000)[1]
+    short = pieces(datagram(4, bytes(1600), 10))[1]
     too_long = pieces(datagram(4, bytes(65507), 11))
     too_long[-1] = too_long[-1][:16] + (len(too_long[-1]) - 13).to_bytes(2) + too_long[-1][18:] + b"x"
     send(ends[0], [first, overlapping, second, last, short, second, last, last, *too_long])
@@ -131,7 +133,8 @@ def test_overlapping_and_malformed_fragments_are_counted_and_treated_as_in_linux
     for family in (4, 6):
         warm(ends, family)
         for case, (parts, delivered) in MALFORMED.items():
-            number, marker = next(numbers), datagram(family, bytes(2000), 12)
+            number = next(numbers)
+            marker = datagram(family, bytes(2000), 12)
             send(ends[0], [*(any_fragment(family, *part, ident=number) for part in parts), *pieces(marker)])
             if family in delivered:
                 assert whole(arriving(ends[1])) == whole([any_fragment(family, *part, ident=number) for part in (ONE, TWO, THREE)]), case
@@ -158,7 +161,8 @@ def test_datagrams_are_reassembled_correctly_when_two_cpus_receive_their_fragmen
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     stop_switch(hosts, "a")
-    dice, barrier = random.Random(0), Barrier(2)
+    dice = random.Random(0)
+    barrier = Barrier(2)
     wanted = {number: datagram(4, dice.randbytes(1000), number) for number in range(10, 810)}
     cut = [pieces(frame, 150) for frame in wanted.values()]
 

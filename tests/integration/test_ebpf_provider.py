@@ -316,7 +316,8 @@ def test_daemon_without_ebpf_removes_the_previous_programs(pair):
 
 def test_second_daemon_that_gets_the_database_lock_takes_over_ports_and_ebpf_programs(pair):
     """The database restarts, and a second daemon gets the lock before the first one has noticed."""
-    folder, first = pair.folder / "a", pid_of(pair, "ovs-vswitchd")
+    folder = pair.folder / "a"
+    first = pid_of(pair, "ovs-vswitchd")
     os.kill(first, signal.SIGSTOP)
     try:
         kill(pair, "ovsdb-server")

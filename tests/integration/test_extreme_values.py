@@ -111,7 +111,8 @@ def try_values(host, database, table, change, random):
 )
 def test_daemons_survive_extreme_values(own_namespace, tmp_path_factory, database, pauses_northd, seed):
     """ovn-northd overwrites most southbound values at once, so ovn-controller is sure to see them only while that is paused."""
-    random, faults = Random(seed), []
+    random = Random(seed)
+    faults = []
     with closing(Host(tmp_path_factory.mktemp("host"))) as host:
         host.start()
         if pauses_northd:

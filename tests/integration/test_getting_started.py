@@ -13,7 +13,8 @@ from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
-FIRST, SECOND = "host1", "host2"
+FIRST = "host1"
+SECOND = "host2"
 
 SERVER = """
 import hashlib, os, socket

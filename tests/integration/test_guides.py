@@ -9,7 +9,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-TLS, REPLACE = "docs/guides/tls.md", "docs/guides/replace-host.md"
+TLS = "docs/guides/tls.md"
+REPLACE = "docs/guides/replace-host.md"
 CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"
 FLOATING_IP = f"ping -c 1 -w {PATIENCE_S} 203.0.113.20"
 

@@ -34,7 +34,8 @@ def xfrm(veths, host, *lines):
 
 @pytest.mark.parametrize(("host", "version", "kind"), [("a", 4, "geneve"), ("b", 6, "geneve"), ("a", 6, "vxlan")])
 def test_ipsec_policy_blocks_an_established_ebpf_tunnel_flow_until_it_is_removed(veths, ends, host):
-    (a, b), way = ends, DIRECTIONS[host]
+    a, b = ends
+    way = DIRECTIONS[host]
     network = "192.0.2.0/24" if "." in a else "fd00::/64"
     policies = (
         f"src {a} dst {b} dir {way} tmpl proto esp",

@@ -25,7 +25,8 @@ def test_malformed_offload_frames_from_one_guest_affect_no_other_guest(veths, fa
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
     veths.machine("a", "m3", "10.0.0.3")
-    chance, taken = random.Random(1), 0
+    chance = random.Random(1)
+    taken = 0
     with inside(f"{veths.name}-g1"), closing(open_packet("eth0")) as device:
         for _ in range(FRAMES):
             with suppress(OSError):

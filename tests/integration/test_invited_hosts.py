@@ -152,8 +152,11 @@ def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
 
 
 def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
-    page, heading, folder = "docs/guides/tls.md", "ovn-northd in a cluster", ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
-    (commands,), (added,) = blocks(page, heading), blocks(page, heading, language="text")
+    page = "docs/guides/tls.md"
+    heading = "ovn-northd in a cluster"
+    folder = ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
+    (commands,) = blocks(page, heading)
+    (added,) = blocks(page, heading, language="text")
     added = " ".join(added.replace(*folder).replace("IP", "192.0.2.").split())
     run(cluster, "central3", "ovn-ctl stop_northd --ovn-manage-ovsdb=no")
     run(cluster, "central2", f"ovn-ctl invite compute1 2>&1; {commands.replace(*folder)}")

@@ -73,12 +73,15 @@ def changes(before, after):
 @pytest.mark.skipif(not SCHEMA.exists(), reason="needs Open vSwitch's own ovs-ctl")
 @pytest.mark.parametrize("options", [["--system-id=random"], ["--system-id=h2", "--external-id=hostname=h2", "--delete-transient-ports"]])
 def test_start_changes_the_same_values_as_upstreams_script(host, options):
-    upstream, database = UpstreamHost(host.folder), host.folder / "conf.db"
+    upstream = UpstreamHost(host.folder)
+    database = host.folder / "conf.db"
     for name, text in {"system-id": "h1", "system-type": "appliance", "system-version": "4"}.items():
         (host.folder / f"openvswitch/{name}.conf").write_text(f"{text}\n")
     upstream.ovs_ctl("start", "--system-id=random")
     host.vsctl(*SETTINGS)
-    before, saved, found = host.cells(), database.read_bytes(), []
+    before = host.cells()
+    saved = database.read_bytes()
+    found = []
     for machine in (upstream, host):
         machine.ovs_ctl("stop")
         database.write_bytes(saved)

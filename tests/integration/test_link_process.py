@@ -110,7 +110,8 @@ def history(veths):
 @contextmanager
 def stalled(veths, how="blocks"):
     """During the block, host a's main thread holds the GIL, and either spins in C or blocks in a system call."""
-    libc, reached = ctypes.CDLL(None), veths.folder / "lock.reached"
+    libc = ctypes.CDLL(None)
+    reached = veths.folder / "lock.reached"
     reached.unlink(missing_ok=True)
     with open(veths.folder / "lock", "w+b") as file:
         file.truncate(4)
@@ -258,7 +259,8 @@ def test_link_process_follows_the_configuration(pair):
     def packets(direction):
         return sum(map(int, re.findall(rf"{direction} pkts=(\d+)", pair.program("ovs_ofctl", "dump-ports", "br0", "vxlan", host="a"))))
 
-    received, sent = packets("rx"), packets("tx")
+    received = packets("rx")
+    sent = packets("tx")
     eventually(lambda: packets("rx") > received + 5 and packets("tx") > sent + 5)
     appctl(pair, "a", "bfd/set-forwarding", "wire", "false")
     assert "Forwarding: false" in appctl(pair, "a", "bfd/show", "wire")

@@ -62,7 +62,8 @@ def test_database_with_an_old_schema_is_converted_and_backed_up(place):
 def test_conversion_on_a_full_disk_leaves_no_copy(place, monkeypatch, step):
     """systemd repeats a failed start every two seconds, so such copies would pile up."""
     create_with_old_schema(place)
-    before, run = (place.folder / "ovnnb_db.db").read_bytes(), database_files.run
+    before = (place.folder / "ovnnb_db.db").read_bytes()
+    run = database_files.run
 
     def fail(*_):
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -285,7 +286,8 @@ def test_status_northd_reports_a_missing_database_connection(place):
 
 def test_enable_option_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
     """A fake `systemd.enable` starts ovn-northd at once, but its databases only after it has reported "not connected"."""
-    ask, started = service.ask, []
+    ask = service.ask
+    started = []
 
     def ask_and_start(daemon, *words):
         answer = ask(daemon, *words)
@@ -325,7 +327,8 @@ def test_status_shows_the_role_of_a_backup(place):
 
 def test_promotion_and_demotion_survive_a_reload_of_the_unit(place, monkeypatch, reserved_port):
     """The servers are real. systemd is replaced by the command with which it reloads a unit."""
-    file, old = place.folder / "ovn-central", Place(place.folder / "old")
+    file = place.folder / "ovn-central"
+    old = Place(place.folder / "old")
     old.folder.mkdir()
     source = ["--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={reserved_port}"]
     file.write_text(f"# Ours\nOVN_CTL_OPTS='{' '.join(source)} --db-sb-sync-from-addr=127.0.0.2'\n")

@@ -14,7 +14,8 @@ from tests.integration.network import Network, network
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-GRE, VRRP = 47, 112
+GRE = 47
+VRRP = 112
 ALL_VRRP_ROUTERS = "224.0.0.18"
 ADDRESSES = {"vm1": "10.0.0.1", "vm2": "10.0.0.2"}
 
@@ -67,7 +68,8 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
     with network(folder) as net:
         net.run("underlay", "central 192.168.9.100", 'nb() { on central ovn-nbctl "$@"; }', "nb ls-add net0")
         for number, machine in enumerate(ADDRESSES, 1):
-            mac, address = f"02:00:00:00:00:0{number}", ADDRESSES[machine]
+            mac = f"02:00:00:00:00:0{number}"
+            address = ADDRESSES[machine]
             net.run(
                 f"host hv{number} 192.168.9.{number}",
                 f"nb lsp-add net0 p{number} -- lsp-set-addresses p{number} '{mac} {address}'",

@@ -39,7 +39,8 @@ def add_rules(veths, *rules):
         session.connect(f"{veths.folder}/a/br0.mgmt")
         messages = (Hello((6,)), *map(parse_rule, rules), BarrierRequest())
         session.sendall(b"".join(encode(message, 6, number) for number, message in enumerate(messages)))
-        pending, replies = b"", []
+        pending = b""
+        replies = []
         while not any(isinstance(message, BarrierReply) for message in replies):
             pending += session.recv(65536)
             while len(pending) >= 8 and len(pending) >= int.from_bytes(pending[2:4], "big"):

@@ -54,7 +54,9 @@ class Member(Place):
     def __init__(self, folder, host, port):
         super().__init__(folder)
         folder.mkdir()
-        self.host, self.port, self.address = host, port, f"tcp:{bracketed(host)}:{port}"
+        self.host = host
+        self.port = port
+        self.address = f"tcp:{bracketed(host)}:{port}"
 
     def options(self, which):
         return f"--db-nb-cluster-{which}-addr={self.host}", f"--db-nb-cluster-{which}-port={self.port}"

@@ -184,7 +184,8 @@ def test_file_is_not_converted_to_the_schema_of_another_database(central):
 
 
 def test_restart_queries_a_hung_ovs_vswitchd_only_once_and_saves_no_flows(host, monkeypatch, capsys):
-    ask, asked = service.ask, []
+    ask = service.ask
+    asked = []
     pid = int((host.folder / "ovs-vswitchd.pid").read_text())
 
     def ask_briefly(daemon, *words, patience_s=PATIENCE_S):

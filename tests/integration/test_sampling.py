@@ -75,7 +75,8 @@ def test_ipfix_collector_receives_a_sampled_share_of_the_packets(veths, send):
 def test_sflow_collector_receives_the_frame_and_its_interface(veths, send):
     ip(veths, "a", "link set lo up")
     with inside(f"{veths.name}-a"):
-        collector, ifindex = socket.socket(type=socket.SOCK_DGRAM), socket.if_nametoindex("p1")
+        collector = socket.socket(type=socket.SOCK_DGRAM)
+        ifindex = socket.if_nametoindex("p1")
     with collector:
         collector.settimeout(PATIENCE_S)
         collector.bind(("127.0.0.1", 6343))

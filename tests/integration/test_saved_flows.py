@@ -188,7 +188,8 @@ def test_flows_are_restored_from_messages_without_parsing_their_text(host, monke
     before = host.tables()
     assert host.ctl("save-flows").returncode == 0
     host.ofctl("del-flows br0")
-    parsed, parse = [], saved_flows.parse_flow
+    parsed = []
+    parse = saved_flows.parse_flow
     monkeypatch.setattr(saved_flows, "parse_flow", lambda line: parsed.append(line) or parse(line))
     assert saved_flows.restore(str(host.folder), host.folder / "saved-flows") == []
     assert host.tables() == before
@@ -198,7 +199,8 @@ def test_flows_are_restored_from_messages_without_parsing_their_text(host, monke
 @pytest.mark.parametrize("change", ["earlier release", "damaged", "other version"])
 def test_flows_are_restored_from_text_if_their_messages_do_not_fit(host, change):
     host.ofctl("del-groups br0")
-    before, file = host.tables(), host.folder / "saved-flows/br0.messages"
+    before = host.tables()
+    file = host.folder / "saved-flows/br0.messages"
     assert host.ctl("save-flows").returncode == 0
     if change == "earlier release":
         file.unlink()

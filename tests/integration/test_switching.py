@@ -43,7 +43,8 @@ class Wires(ExitStack):
 
     def heard(self, name, last=LAST):
         """The frames that a guest has received, in the notation of `send`, up to but excluding the marker `last`."""
-        received, until = [], time.monotonic() + PATIENCE_S
+        received = []
+        until = time.monotonic() + PATIENCE_S
         while time.monotonic() < until:
             for frame in self.devices[name].read():
                 vlan = f"{int.from_bytes(frame[14:16], 'big') & 0xFFF}:" if frame[12:14] == b"\x81\0" else ""

@@ -12,7 +12,8 @@ from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-GUEST, BRIDGE = "192.0.2.77", "192.0.2.2"
+GUEST = "192.0.2.77"
+BRIDGE = "192.0.2.2"
 
 
 @pytest.fixture(params=["true", "false"], ids=["ebpf", "python"])

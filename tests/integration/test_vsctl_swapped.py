@@ -61,7 +61,8 @@ def run(vsctl: Path, remote: str, words: str) -> str:
 
 
 def test_vsctl_of_each_implementation_can_use_the_server_of_the_other(tmp_path: Path) -> None:
-    server, vsctl = THEIRS[0] / "ovsdb-server", THEIRS[1] / "ovs-vsctl"
+    server = THEIRS[0] / "ovsdb-server"
+    vsctl = THEIRS[1] / "ovs-vsctl"
     if not (server.exists() and vsctl.exists()):
         pytest.skip("needs Debian's openvswitch-switch")
     with (

@@ -158,7 +158,8 @@ def test_ports_that_are_opened_in_batches_get_their_numbers_in_order(veths):
 
 def test_switch_exits_although_its_log_hangs(veths):
     """A FIFO that nobody reads stands for the disk."""
-    log, pid = veths.folder / "a/ovs-vswitchd.log", int((veths.folder / "a/ovs-vswitchd.pid").read_text())
+    log = veths.folder / "a/ovs-vswitchd.log"
+    pid = int((veths.folder / "a/ovs-vswitchd.pid").read_text())
     log.unlink()
     os.mkfifo(log)
     with open(log, "r+b", buffering=0) as fifo:

@@ -148,7 +148,8 @@ def pour(ends: Sequence[socket.socket], going: Going) -> None:
 
 def drain(ends: Sequence[socket.socket], going: Going) -> int:
     """Discard the data that arrives on all sockets, and return the number of bytes."""
-    room, count = bytearray(PIECE), 0
+    room = bytearray(PIECE)
+    count = 0
     for end in ready(ends, selectors.EVENT_READ, going):
         with contextlib.suppress(BlockingIOError):
             count += end.recv_into(room, PIECE, socket.MSG_TRUNC)
@@ -159,7 +160,8 @@ def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
     """Start `rate` TCP connections a second without waiting for them, like a port scan: each port is tried on every address before the
     next port. Returns the number of connections.
     """
-    began, count = time.monotonic(), 0
+    began = time.monotonic()
+    count = 0
     while going():
         while count < (time.monotonic() - began) * rate:
             port, number = divmod(count, len(addresses))
@@ -236,7 +238,8 @@ def answered(near: socket.socket, far: socket.socket, seconds: float = 10) -> bo
 
 def shoot(end: socket.socket, size: int, going: Going) -> int:
     """Send datagrams of `size` bytes as fast as the kernel accepts them, and return their number."""
-    batch, count = _Batch(size), 0
+    batch = _Batch(size)
+    count = 0
     while going():
         count += max(LIBC.sendmmsg(end.fileno(), batch.messages, BATCH, 0), 0)
     return count
@@ -244,7 +247,8 @@ def shoot(end: socket.socket, size: int, going: Going) -> int:
 
 def pace(end: socket.socket, rate: int, going: Going) -> int:
     """Send `rate` datagrams a second, and return their number."""
-    began, count = time.monotonic(), 0
+    began = time.monotonic()
+    count = 0
     while going():
         while count < (time.monotonic() - began) * rate:
             with contextlib.suppress(OSError):  # Ignore errors, because the device may be missing while ovs-vswitchd restarts.
@@ -256,7 +260,8 @@ def pace(end: socket.socket, rate: int, going: Going) -> int:
 
 def catch(end: socket.socket, going: Going) -> int:
     """Count the datagrams that arrive."""
-    batch, count = _Batch(2048), 0
+    batch = _Batch(2048)
+    count = 0
     while going():
         count += max(LIBC.recvmmsg(end.fileno(), batch.messages, BATCH, MSG_WAITFORONE, None), 0)
     return count

@@ -211,7 +211,8 @@ def differences(lines: Sequence[str]) -> Iterator[str]:
             if MOVED in line:
                 continue
             statuses = zones.attempt(line)[0], world.attempt(line)
-            mine, theirs = set(ours(zones)), set(world.settled())
+            mine = set(ours(zones))
+            theirs = set(world.settled())
             if mine != theirs or statuses[0] != statuses[1]:
                 yield f"after {line}: {statuses}"
                 yield from (f"  reference only: {row}" for row in sorted(theirs - mine))

@@ -23,7 +23,9 @@ LINES = 60
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_restarted_ovn_ic_writes_nothing_after_random_changes(seed: int) -> None:
-    random, zones, played = Random(seed), Zones(*ZONES), list(START)
+    random = Random(seed)
+    zones = Zones(*ZONES)
+    played = list(START)
     zones.run(*START)
     for _ in range(LINES):
         played.append(random_line(random))
@@ -50,7 +52,8 @@ def add_routes(zones: Zones, first: int, count: int) -> None:
 
 
 def test_adding_a_route_runs_the_same_number_of_queries_in_small_and_large_tables() -> None:
-    zones, runs = start("az1", "az2"), Counter[int]()
+    zones = start("az1", "az2")
+    runs = Counter[int]()
     for total in (50, 200):
         add_routes(zones, sum((50, 200)[: (50, 200).index(total)]), total)
         for zone in zones.zones.values():

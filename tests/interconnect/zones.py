@@ -29,7 +29,8 @@ class Zone:
     """One availability zone's databases and daemons."""
 
     def __init__(self, zones: Zones, name: str) -> None:
-        self.nb, self.sb = zones.new_database(nb), zones.new_database(sb)
+        self.nb = zones.new_database(nb)
+        self.sb = zones.new_database(sb)
         self.northd = Northd(Local(self.nb), Local(self.sb))
         self.ic = self.another(zones)
         self.client = Direct({database.schema.name: database for database in (self.nb, self.sb, zones.ic_nb, zones.ic_sb)})
@@ -66,7 +67,8 @@ class Zones:
         """Run a command that may fail, and return its exit status, standard output and standard error."""
         name, _, words = line.partition(": ")
         program, *argv = shlex.split(words)
-        out, err = StringIO(), StringIO()
+        out = StringIO()
+        err = StringIO()
         client = self.zones[name].client
         status = PROGRAMS[program].run(argv, {}, out=out, err=err, connect=lambda target: client)
         self.settle()

@@ -21,9 +21,16 @@ from contextlib import contextmanager
 from pyovn.runtime.linux.namespaces import within
 from pyovn.runtime.linux.netdev import wait_for_rtnl
 
-HOLD_S, PAUSE_S, TIMEOUT_S, PORT = 10.0, 0.1, 2.0, 7070
-USERFAULTFD, UFFDIO_API, UFFDIO_REGISTER, MISSING = 323, 0xC018AA3F, 0xC020AA00, 1
-SIOCETHTOOL, ETHTOOL_GLINK = 0x8946, 10
+HOLD_S = 10.0
+PAUSE_S = 0.1
+TIMEOUT_S = 2.0
+PORT = 7070
+USERFAULTFD = 323
+UFFDIO_API = 0xC018AA3F
+UFFDIO_REGISTER = 0xC020AA00
+MISSING = 1
+SIOCETHTOOL = 0x8946
+ETHTOOL_GLINK = 10
 
 
 @contextmanager

@@ -19,7 +19,8 @@ def socket_of(guest, port=0, kind=socket.SOCK_STREAM, protocol=0):
 
 
 def connection(client, server, address, port, protocol=0):
-    listener, near = socket_of(server, port, protocol=protocol), socket_of(client, protocol=protocol)
+    listener = socket_of(server, port, protocol=protocol)
+    near = socket_of(client, protocol=protocol)
     near.connect((address, port))
     return near, listener.accept()[0]
 
@@ -31,7 +32,8 @@ def sctp(address):
 
 
 def long_datagram(address):
-    near, far = socket_of("g1", 0, socket.SOCK_DGRAM), socket_of("g2", 5060, socket.SOCK_DGRAM)
+    near = socket_of("g1", 0, socket.SOCK_DGRAM)
+    far = socket_of("g2", 5060, socket.SOCK_DGRAM)
     near.connect((address, 5060))
     near.send(bytes(4000))
     far.sendto(*far.recvfrom(5000))

@@ -69,12 +69,14 @@ def plan_network(random: Random) -> Plan:
 
 
 def _machine(plan: Plan, switch: int, number: int) -> None:
-    random, name = plan.random, f"m{switch}-{number}"
+    random = plan.random
+    name = f"m{switch}-{number}"
     v6 = int(IPv6Address(f"fd00:{switch}::{number}"))
     machine = Machine(name, random.choice(NODES), switch, _mac(1, switch, number), int(IPv4Address(f"10.0.{switch}.{number}")), v6)
     plan.machines.append(machine)
     mac = ethernet.mac_text(machine.mac)
-    v4_text, v6_text = str(IPv4Address(machine.v4)), str(IPv6Address(v6))
+    v4_text = str(IPv4Address(machine.v4))
+    v6_text = str(IPv6Address(v6))
     shapes = [mac, f"{mac} {v4_text}", f"{mac} {v4_text} {v6_text}", "unknown", f"{mac} {v4_text}' unknown '{mac} {v6_text}"]
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{random.choice(shapes)}'"]
     special = random.random()
@@ -89,8 +91,10 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
 
 def _attach(plan: Plan, router: int, switch: int) -> None:
     """Connect a router to a switch."""
-    mac, host = _mac(2, switch, router), f"{switch}::{router}"
-    v4, v6 = IPv4Address(f"10.0.{switch}.{router}"), IPv6Address(f"fd00:{host}")
+    mac = _mac(2, switch, router)
+    host = f"{switch}::{router}"
+    v4 = IPv4Address(f"10.0.{switch}.{router}")
+    v6 = IPv6Address(f"fd00:{host}")
     side = f"s{switch}-r{router}"
     more = f" {v6}/64" if plan.random.random() < 0.6 else ""
     plan.gateways.setdefault(switch, []).append((mac, int(v4), int(v6)))
@@ -112,7 +116,8 @@ def _join_routers(plan: Plan) -> None:
 
 
 def _route(plan: Plan) -> None:
-    random, router = plan.random, plan.random.randint(1, plan.routers)
+    random = plan.random
+    router = plan.random.randint(1, plan.routers)
     prefix = random.choice(["0.0.0.0/0", "10.0.0.0/16", "10.0.3.0/24", "192.168.0.0/16"])
     hop = random.choice([f"10.1.0.{3 - router}", "discard", f"10.0.{random.randint(1, plan.switches)}.10"])
     # No src-ip route for 0.0.0.0/0: its flow would have the same priority as the table's default flow, so either could win.
@@ -122,8 +127,10 @@ def _route(plan: Plan) -> None:
 
 def _question(plan: Plan) -> str:
     """A random match that some of the generated packets satisfy."""
-    random, machine = plan.random, plan.random.choice(plan.machines)
-    v4, v6 = IPv4Address(machine.v4), IPv6Address(machine.v6)
+    random = plan.random
+    machine = plan.random.choice(plan.machines)
+    v4 = IPv4Address(machine.v4)
+    v6 = IPv6Address(machine.v6)
     one = [
         f"ip4.src == {v4}", f"ip4.dst == {{{v4}, 10.0.3.0/24}}", f"ip6.dst == {v6}", "udp", "tcp.dst == 80", "icmp4.type == 8", "arp",
         "ip.ttl < 10",
@@ -135,8 +142,10 @@ def _question(plan: Plan) -> str:
 def _acl(plan: Plan) -> None:
     """Add a random ACL. None is stateful, because ovn-trace has no connection tracking."""
     random = plan.random
-    direction, verdict = random.choice(["from-lport", "to-lport"]), random.choice(["drop", "drop", "reject", "allow-stateless", "allow"])
-    name, match = f"s{random.randint(1, plan.switches)}", _question(plan)
+    direction = random.choice(["from-lport", "to-lport"])
+    verdict = random.choice(["drop", "drop", "reject", "allow-stateless", "allow"])
+    name = f"s{random.randint(1, plan.switches)}"
+    match = _question(plan)
     # Reject only IP packets. For others, ovn-controller sends nothing, but ovn-trace (also upstream's) shows an ICMPv6 error.
     match = f"ip && ({match})" if verdict == "reject" else match
     plan.commands.append(f"--may-exist acl-add {name} {direction} {random.randint(1, 2000)} '{match}' {verdict}")
@@ -144,7 +153,8 @@ def _acl(plan: Plan) -> None:
 
 def _policy(plan: Plan) -> None:
     """Add a random routing policy."""
-    random, router = plan.random, plan.random.randint(1, plan.routers)
+    random = plan.random
+    router = plan.random.randint(1, plan.routers)
     verdict = random.choice(["drop", "allow", f"reroute 10.0.{random.randint(1, plan.switches)}.10"])
     plan.commands.append(f"--may-exist lr-policy-add r{router} {random.randint(1, 2000)} '{_question(plan)}' {verdict}")
 
@@ -169,9 +179,11 @@ def frame_of(plan: Plan, machine: Machine) -> bytes:
     if kind.endswith("4"):
         packet = ipv4.Ipv4(own.v4, target[0], *_payload4(kind, own.v4, target[0]), ttl=ttl)
         return ethernet.build(Ethernet(dst, own.mac, ethernet.TYPE_IPV4, ipv4.build(packet)))
-    proto, payload = 17, udp.build(udp.Udp(1000, 2000, b"hello"), own.v6, target[1])
+    proto = 17
+    payload = udp.build(udp.Udp(1000, 2000, b"hello"), own.v6, target[1])
     if kind == "echo6":
-        proto, payload = 58, icmp6.build(icmp6.Icmp6(128, 0, 1), own.v6, target[1])
+        proto = 58
+        payload = icmp6.build(icmp6.Icmp6(128, 0, 1), own.v6, target[1])
     return ethernet.build(Ethernet(dst, own.mac, 0x86DD, ipv6.build(ipv6.Ipv6(own.v6, target[1], proto, payload, hops=ttl))))
 
 

@@ -30,7 +30,8 @@ def provider_network() -> Network:
     net.must("out", "ip addr add 192.0.2.1/24 dev eth0")
     net.must("out", "ip route add 10.0.0.0/24 via 192.0.2.10")
     for node, number in MACHINES.items():
-        mac, address = f"02:00:00:00:00:0{number}", f"10.0.0.{number}"
+        mac = f"02:00:00:00:00:0{number}"
+        address = f"10.0.0.{number}"
         net.must("node1", f"ovn-nbctl lsp-add net p{number} -- lsp-set-addresses p{number} '{mac} {address} fd00::{number}'")
         net.guest(node, f"vm{number}", mac, f"{address}/24", port=f"p{number}")
         net.must(node, f"ip netns exec vm{number} ip route add default via 10.0.0.254")

@@ -41,7 +41,8 @@ COMPARED = {
 Fate: TypeAlias = Counter[tuple[str, tuple[int, ...]]]
 """A packet's outputs: a count for each pair of port and compared fields."""
 
-NEIGHBOR_SOLICITATION, RESET = 135, 4
+NEIGHBOR_SOLICITATION = 135
+RESET = 4
 AGENT_S_OWN = (slot.IPV6_SRC, slot.NW_TTL)
 UNREACHABLE = ((1, 3), (58, 1))
 """The (IP protocol, ICMP type) of "destination unreachable" in IPv4 and IPv6."""

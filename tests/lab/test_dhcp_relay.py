@@ -11,7 +11,9 @@ from pyovn.packet.ipv4 import Ipv4
 from pyovn.packet.udp import Udp
 from tests.lab.provider import provider_network, settle
 
-SERVER, RELAY, GIVEN = 0xC0000201, 0x0A0000FE, 0x0A000042
+SERVER = 0xC0000201
+RELAY = 0x0A0000FE
+GIVEN = 0x0A000042
 ROUTER = 0x020000000201
 
 
@@ -19,7 +21,9 @@ class Server:
     """A DHCP server at 192.0.2.1 that offers 10.0.0.66."""
 
     def __init__(self, node):
-        self.node, self.asked, self.answers = node, [], []
+        self.node = node
+        self.asked = []
+        self.answers = []
         node.taps.append(self.hear)
 
     def hear(self, device, frame):
@@ -44,7 +48,8 @@ class Server:
 @pytest.mark.parametrize("node", ["node1", "node2"])
 def test_vm_gets_its_address_from_a_relayed_server(node):
     net = provider_network()
-    server, vm = Server(net.nodes["node1"]), {"node1": "vm1", "node2": "vm2"}[node]
+    server = Server(net.nodes["node1"])
+    vm = {"node1": "vm1", "node2": "vm2"}[node]
     net.must("node1", "ovn-nbctl set logical_switch net other_config:dhcp_relay_port=net-r1")
     net.must("node1", "ovn-nbctl -- --id=@r create DHCP_Relay name=far servers=192.0.2.1 -- set logical_router_port r1-net dhcp_relay=@r")
     settle(net)

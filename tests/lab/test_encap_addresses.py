@@ -45,7 +45,8 @@ def network() -> tuple[Network, list[tuple[str, str]]]:
         net.must(node, f"ovs-vsctl set open_vswitch . external_ids:ovn-encap-ip={','.join(ips)} external_ids:ovn-encap-ip-default={ips[0]}")
         for number in (1, 2):
             octet = int(node[-1]) * 10 + number
-            name, mac = f"vm{octet}", f"02:00:00:00:00:{octet}"
+            name = f"vm{octet}"
+            mac = f"02:00:00:00:00:{octet}"
             net.must("node1", f"ovn-nbctl lsp-add net0 p{octet} -- lsp-set-addresses p{octet} '{mac} 10.0.0.{octet}'")
             net.guest(node, name, mac, f"10.0.0.{octet}/24", port=f"p{octet}")
         net.must(node, f"ovs-vsctl set Interface {name} external_ids:encap-ip={ips[1]}")

@@ -76,7 +76,8 @@ def test_evpn_advertises_local_macs_and_ips_as_the_redistribute_option_specifies
     lab.nb("set Logical_Switch net1 other_config:dynamic-routing-redistribute=fdb,ip")
     lab.nb("lsp-add net1 elsewhere -- lsp-set-addresses elsewhere '02:00:00:00:00:09 10.0.0.9'")
     lab.nb("--wait=hv sync")
-    vm, router = "02:00:00:00:00:01", "02:00:00:00:01:00"
+    vm = "02:00:00:00:00:01"
+    router = "02:00:00:00:01:00"
     assert lab.tables(1) - bare == {Table(Family.FDB, "advertise-10", (Address(vm),)),
                                     Table(Family.IPV4, "bridge-10", (Address(vm, "10.0.0.1"),))}  # fmt: skip
     # A router's address is advertised only by its gateway chassis, so it is not advertised until the router port has a gateway

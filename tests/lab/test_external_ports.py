@@ -9,7 +9,8 @@ from tests.lab.provider import listen, provider_network, settle
 
 pytestmark = pytest.mark.long
 
-METAL, GROUP = physical_mac("out", "eth0"), 0xEF010101
+METAL = physical_mac("out", "eth0")
+GROUP = 0xEF010101
 
 
 @pytest.fixture
@@ -17,7 +18,8 @@ def net():
     """The external port is bound to node1. Each host has a VM on the provider switch, which has a stateful ACL and IGMP snooping."""
     net = provider_network()
     for number in (1, 2):
-        mac, address = f"02:00:00:00:03:0{number}", f"192.0.2.2{number}"
+        mac = f"02:00:00:00:03:0{number}"
+        address = f"192.0.2.2{number}"
         net.must("node1", f"ovn-nbctl lsp-add up g{number} -- lsp-set-addresses g{number} '{mac} {address}'")
         net.guest(f"node{number}", f"guest{number}", mac, f"{address}/24", port=f"g{number}")
     for line in (
@@ -35,7 +37,8 @@ def net():
 
 @pytest.mark.parametrize("number", [1, 2])
 def test_external_port_and_guest_can_connect_to_each_other_by_tcp(net, number):
-    metal, guest = net.machines["out"].devices.find("eth0"), net.nodes[f"node{number}"].devices.within(f"guest{number}")[0]
+    metal = net.machines["out"].devices.find("eth0")
+    guest = net.nodes[f"node{number}"].devices.within(f"guest{number}")[0]
     for server in (metal, guest):
         server.serve_tcp(80, lambda request: request.upper() or None)
     assert metal.tcp_connect(f"192.0.2.2{number}", 80, b"in").received == b"IN"

@@ -36,7 +36,8 @@ def test_delay_and_rate_limits_take_effect(ends: Ends) -> None:
     client.ping(THERE)
     client.link.delay = 0.02
     assert client.ping(THERE).answers[0].rtt == pytest.approx(0.0401, abs=0.0005)
-    client.link.delay, server.link.rate = 0.0, 10e6
+    client.link.delay = 0.0
+    server.link.rate = 10e6
     server.serve_tcp(80, lambda said: b"x" * 1_250_000 if said else None)
     began = net.world.now
     assert len(client.tcp_connect(THERE, 80, b"?").received) == 1_250_000
@@ -128,7 +129,8 @@ def test_gateway_fails_over_and_fails_back() -> None:
     net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-up node2 20 -- lrp-set-gateway-chassis r1-up node1 10")
     net.must("node1", "ovn-nbctl --wait=hv sync")
     net.world.run(5)
-    outside, vm = "192.0.2.1", net.nodes["node1"].guests["vm1"]
+    outside = "192.0.2.1"
+    vm = net.nodes["node1"].guests["vm1"]
 
     def gateway() -> str:
         chassis = net.must("node1", "ovn-sbctl --bare --columns=chassis find Port_Binding logical_port=cr-r1-up").strip()

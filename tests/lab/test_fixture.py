@@ -18,7 +18,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 def test_default_fixture_has_two_hosts_and_no_switches(ovn):
     web = ovn.switch("web", "10.0.0.0/24")
-    vm1, vm2 = ovn.vm("vm1", web), ovn.vm("vm2", web)
+    vm1 = ovn.vm("vm1", web)
+    vm2 = ovn.vm("vm2", web)
     assert vm1.host != vm2.host
     assert vm1.ping(vm2, count=3).received == 3
 
@@ -54,7 +55,8 @@ def test_ovsdb_clients_connect_to_the_lab_sockets(ovn, ovn_sockets, monkeypatch,
 
 def test_background_ping_runs_as_simulated_time_passes(ovn):
     web = ovn.switch("web", "10.0.0.0/24")
-    vm1, _ = ovn.vm("vm1", web), ovn.vm("vm2", web)
+    vm1 = ovn.vm("vm1", web)
+    _ = ovn.vm("vm2", web)
     ovn.sync()
     ping = vm1.guest.start_ping(Options("10.0.0.3"), ovn.world.now)
     ovn.nodes[vm1.host].devices.wake("vm1")

@@ -11,7 +11,10 @@ from pyovn.packet.ethernet import Ethernet
 from pyovn.packet.ipv4 import Ipv4
 from pyovn.packet.udp import Udp
 
-CLIENT, ROUTER, VIP, SERVER = 0xC0A80102, 0x000001010203, 0xAC100114, 0xAC100102
+CLIENT = 0xC0A80102
+ROUTER = 0x000001010203
+VIP = 0xAC100114
+SERVER = 0xAC100102
 CLIENT_MAC = 0xF00000010203
 PAYLOAD = b"x" * 1000
 MORE = 0x2000
@@ -21,7 +24,8 @@ class Served:
     """A client behind a gateway router, and a server."""
 
     def __init__(self) -> None:
-        self.net, self.heard = Network(), list[tuple[str, bytes]]()
+        self.net = Network()
+        self.heard = list[tuple[str, bytes]]()
         self.net.node("node1", "192.168.0.1", central=True)
         self.net.overlay()
         chassis = self.net.must("node1", "ovs-vsctl get Open_vSwitch . external_ids:system-id").strip().strip('"')

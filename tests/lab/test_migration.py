@@ -11,7 +11,8 @@ from tests.lab.provider import add_gateway_host, provider_network, settle
 
 pytestmark = pytest.mark.long
 
-MAC, IP = "02:00:00:00:00:01", "10.0.0.1"
+MAC = "02:00:00:00:00:01"
+IP = "10.0.0.1"
 
 
 def network(*, physical: bool = False) -> tuple[Network, Guest]:

@@ -29,7 +29,8 @@ def serve(net: Network, *names: str) -> None:
 def answers(net: Network, client: str, address: str, port: int = 80) -> tuple[str, str]:
     """Send a TCP and a UDP request from `client`, and return both replies."""
     guest = device(net, client)
-    socket, datagram = guest.tcp_connect(address, port, b"?", timeout=3), guest.ask_udp(address, port, b"?", timeout=3)
+    socket = guest.tcp_connect(address, port, b"?", timeout=3)
+    datagram = guest.ask_udp(address, port, b"?", timeout=3)
     return bytes(socket.received).decode(), datagram.payload.decode() if datagram else ""
 
 
@@ -75,7 +76,9 @@ def test_fragmented_reply_of_a_backend_gets_the_vip_and_other_fragments_keep_the
     net.must("node1", f"ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up {gateway}")
     net.must("node1", f"ovn-nbctl lr-nat-add r1 snat 192.0.2.10 10.0.0.0/24 -- {floating}")
     forward(net, "192.0.2.30:2222", "10.0.0.2:80")
-    backend, outside, large = device(net, "vm2"), device(net, "out"), bytes(3000)
+    backend = device(net, "vm2")
+    outside = device(net, "out")
+    large = bytes(3000)
     backend.mtu = outside.mtu = 1400
     backend.serve_udp(80, lambda datagram: datagram.payload)
     outside.serve_udp(80, lambda datagram: str(datagram.source).encode())
@@ -89,7 +92,8 @@ def test_fragmented_reply_of_a_backend_gets_the_vip_and_other_fragments_keep_the
 def test_fragmented_ipv6_reply_of_a_backend_gets_the_vip():
     net = provider_network()
     forward(net, "[2001:db8:1::30]:2222", "[fd00::2]:80")
-    backend, outside = device(net, "vm2"), device(net, "out")
+    backend = device(net, "vm2")
+    outside = device(net, "out")
     backend.mtu = outside.mtu = 1400
     backend.add_address("fd00::2/64")
     backend.add_route("::/0", "fd00::fe")

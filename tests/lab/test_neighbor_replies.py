@@ -14,7 +14,9 @@ GATEWAY_ROUTER = "clear logical_router_port r1-up gateway_chassis -- set logical
 
 def request(mac, source, target):
     """A broadcast ARP request, or a multicast neighbor solicitation."""
-    sender, asker, asked = bytes.fromhex(mac.replace(":", "")), ip_address(source).packed, ip_address(target).packed
+    sender = bytes.fromhex(mac.replace(":", ""))
+    asker = ip_address(source).packed
+    asked = ip_address(target).packed
     if len(asked) == 4:
         return b"\xff" * 6 + sender + bytes.fromhex("0806 0001 0800 0604 0001") + sender + asker + bytes(6) + asked
     group = ip_address("ff02::1:ff00:0").packed[:13] + asked[13:]

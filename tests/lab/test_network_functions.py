@@ -16,7 +16,8 @@ class Redirected:
     """
 
     def __init__(self, host: str, acl: str) -> None:
-        self.net, self.entered = Network(), list[str]()
+        self.net = Network()
+        self.entered = list[str]()
         self.net.node("node1", "192.168.0.1", central=True)
         self.net.node("node2", "192.168.0.2")
         self.net.overlay()

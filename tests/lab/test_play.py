@@ -103,7 +103,8 @@ JUDGED = {
 @pytest.mark.parametrize("name", JUDGED)
 def test_page_passes_only_if_its_output_matches_or_the_difference_is_verified(name, tmp_path, capsys):
     block, status, text = JUDGED[name]
-    found, printed = main(["-q", write(tmp_path, f"```\n{block}\n```\n".encode())]), capsys.readouterr().out
+    found = main(["-q", write(tmp_path, f"```\n{block}\n```\n".encode())])
+    printed = capsys.readouterr().out
     assert (found, text in printed) == (status, True), printed
 
 
@@ -117,7 +118,8 @@ def test_page_passes_only_if_its_output_matches_or_the_difference_is_verified(na
     ],
 )
 def test_skipped_parts_of_a_page_are_reported(rest, status, texts, *, tmp_path, capsys):
-    found, printed = main(["-q", write(tmp_path, f"```\novn-nbctl ls-add s\n```\n\n{rest}".encode())]), capsys.readouterr().out
+    found = main(["-q", write(tmp_path, f"```\novn-nbctl ls-add s\n```\n\n{rest}".encode())])
+    printed = capsys.readouterr().out
     assert found == status and all(text in printed for text in texts), printed
 
 
@@ -173,7 +175,8 @@ def test_commands_that_never_terminate_are_stopped(tmp_path: Path, capsys: pytes
     ("name", "size"), [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")]
 )
 def test_markdown_html_and_plain_text_pages_are_run(name, size, capsys):
-    status, printed = main(["-q", str(Path(__file__).with_name("pages") / name)]), capsys.readouterr().out
+    status = main(["-q", str(Path(__file__).with_name("pages") / name)])
+    printed = capsys.readouterr().out
     assert status == 0 and size in printed and "all as written" in printed, printed
 
 

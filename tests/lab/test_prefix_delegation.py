@@ -20,7 +20,10 @@ class Server:
     """A DHCPv6 server that delegates a prefix for 100 seconds to each port, chosen by the port's MAC address."""
 
     def __init__(self, net, node):
-        self.net, self.node, self.asked, self.answers = net, net.nodes[node], [], []
+        self.net = net
+        self.node = net.nodes[node]
+        self.asked = []
+        self.answers = []
         self.node.taps.append(self.hear)
 
     def hear(self, device, frame):
@@ -34,7 +37,8 @@ class Server:
         association = options[25][:4] + (40).to_bytes(4, "big") + (64).to_bytes(4, "big") + given
         reply_options = {1: options[1], 2: b"\0\3\0\1me", 25: association}
         body = bytes((ANSWERS[frame[62]],)) + frame[63:66] + b"".join(format_option(*option) for option in reply_options.items())
-        to, length = int.from_bytes(frame[22:38], "big"), 8 + len(body)
+        to = int.from_bytes(frame[22:38], "big")
+        length = 8 + len(body)
         datagram = b"\x02\x23\x02\x22" + length.to_bytes(2, "big") + b"\0\0" + body
         datagram = with_checksum(datagram, 6, pseudo_header(OWN, to, UDP, length))
         self.answers.append(ethernet(frame[6:12], MAC, 0x86DD, ipv6(OWN, to, UDP, datagram)))

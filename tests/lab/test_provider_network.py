@@ -15,7 +15,8 @@ pytestmark = [pytest.mark.long, pytest.mark.essential]
 UDP4 = bytes.fromhex("08004500001c00010000401100000a000001c63364011111222200080000")
 UDP6 = bytes.fromhex("86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001")
 OUT = physical_mac("out", "eth0").to_bytes(6, "big")
-SIX, FOUR = bytes.fromhex("20010db8000100000000000000000001"), bytes((192, 0, 2, 1))
+SIX = bytes.fromhex("20010db8000100000000000000000001")
+FOUR = bytes((192, 0, 2, 1))
 
 
 def question(frame):
@@ -39,7 +40,8 @@ def test_next_hop_of_either_family_is_resolved_and_gets_the_packet(route, packet
     net = provider_network()
     net.must("node1", f"ovn-nbctl lr-route-add r1 {route}")
     settle(net)
-    asked, sent = listen(net, "node1", "ens9", question), listen(net, "node1", "ens9", lambda frame: frame[-8:-4] == packet[-8:-4])
+    asked = listen(net, "node1", "ens9", question)
+    sent = listen(net, "node1", "ens9", lambda frame: frame[-8:-4] == packet[-8:-4])
     net.nodes["node1"].inject("vm1", bytes.fromhex("020000000101020000000001") + packet)
     net.world.run(1)
     assert list(map(question, asked))[:1] == [next_hop]
@@ -127,7 +129,8 @@ def test_unicast_arp_request_for_the_router_is_not_flooded_to_vms():
 
 
 def test_garps_over_the_rate_limit_reach_only_the_physical_network():
-    net, ports = provider_network(), range(40)
+    net = provider_network()
+    ports = range(40)
     for port in ports:
         net.must("node1", f"ovs-vsctl add-port br-int v{port} -- set interface v{port} type=internal external_ids:iface-id=v{port}")
     outside, beside = (listen(net, "node1", device, lambda frame: frame[6:11] == b"\x02\x01\0\0\0") for device in ("ens9", "v0"))

@@ -80,7 +80,8 @@ def test_ipv4_next_hop_for_ipv6_prefixes_is_reported_and_ignored_but_the_reverse
 
 def test_kernel_routes_are_learned() -> None:
     lab = Lab()
-    route, other = KernelRoute("233.252.0.0/24", "192.168.10.10", "lo"), KernelRoute("233.253.0.1", "192.168.20.20", "eth1")
+    route = KernelRoute("233.252.0.0/24", "192.168.10.10", "lo")
+    other = KernelRoute("233.253.0.1", "192.168.20.20", "eth1")
     assert lab.learned(route) == ["233.252.0.0/24", "192.168.10.10"]
     assert lab.learned() == []
     lab.nb("set Logical_Router_Port internet-phys options:dynamic-routing-port-name=uplink")

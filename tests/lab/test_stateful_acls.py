@@ -15,21 +15,28 @@ from tests.lab.routed import routed
 
 MAC = 0x020000000000
 ADDRESS = 0x0A000000
-ALL_VRRP_ROUTERS, ALL_OSPF_ROUTERS = 0xE0000012, 0xE0000005
-GRE, ESP, AH, OSPF, VRRP = 47, 50, 51, 89, 112
+ALL_VRRP_ROUTERS = 0xE0000012
+ALL_OSPF_ROUTERS = 0xE0000005
+GRE = 47
+ESP = 50
+AH = 51
+OSPF = 89
+VRRP = 112
 
 
 class Guarded:
     """A VM on each of two hosts. The ACLs let vm1 open any connection, and vm2 only reply."""
 
     def __init__(self) -> None:
-        self.net, self.heard = Network(), list[tuple[str, bytes]]()
+        self.net = Network()
+        self.heard = list[tuple[str, bytes]]()
         self.net.node("node1", "192.168.0.1", central=True)
         self.net.node("node2", "192.168.0.2")
         self.net.overlay()
         self.net.must("node1", "ovn-nbctl ls-add net0")
         for number in (1, 2):
-            mac, address = f"02:00:00:00:00:0{number}", f"10.0.0.{number}"
+            mac = f"02:00:00:00:00:0{number}"
+            address = f"10.0.0.{number}"
             self.net.must("node1", f"ovn-nbctl lsp-add net0 p{number} -- lsp-set-addresses p{number} '{mac} {address}'")
             self.net.guest(f"node{number}", f"vm{number}", mac, f"{address}/24", port=f"p{number}")
             self.net.nodes[f"node{number}"].taps.append(lambda device, frame: self.heard.append((device, frame)))
@@ -68,7 +75,8 @@ def test_routing_protocol_multicast_follows_the_acls(guarded: Guarded, protocol:
 @pytest.mark.long
 @pytest.mark.parametrize("tier", [0, 1, 3])
 def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
-    net, icmp = provider_network(), "'outport == \"p2\" && icmp4'"
+    net = provider_network()
+    icmp = "'outport == \"p2\" && icmp4'"
     net.must("node1", f"ovn-nbctl --wait=hv acl-add net to-lport 1000 {icmp} allow-related")
     ping = Ping(address("10.0.0.2"), count=40, interval=0.25)
     net.nodes["node1"].guests["vm1"].begin_ping(ping)

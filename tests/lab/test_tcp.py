@@ -14,7 +14,10 @@ from pyovn.lab.guest.packets import address
 from pyovn.lab.guest.tcp import Ends, State, TcpSocket
 from pyovn.packet.tcp import ACK, RST, SYN, Tcp
 
-CLIENT, SERVER, PORT, MTU = address("10.0.0.1"), address("fd00::2"), 80, 1500
+CLIENT = address("10.0.0.1")
+SERVER = address("fd00::2")
+PORT = 80
+MTU = 1500
 
 
 def serve(said: bytes) -> bytes | None:

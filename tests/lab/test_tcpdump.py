@@ -18,9 +18,11 @@ from pyovn.packet import arp, bfd, dns, ethernet, geneve, icmp4, icmp6, igmp, pc
 from pyovn.packet.ethernet import Ethernet
 from tests.lab.routed import routed
 
-OWN, OTHER = 0x020000000001, 0x020000000002
+OWN = 0x020000000001
+OTHER = 0x020000000002
 ENDS = {4: (ip_address("10.0.0.1"), ip_address("10.0.0.2")), 6: (ip_address("fd00::1"), ip_address("fd00::2"))}
-ACK, SYN = tcp.ACK, tcp.SYN
+ACK = tcp.ACK
+SYN = tcp.SYN
 
 
 def frames(version: int, proto: int, data: bytes, vlan: int | None = None, *, back: bool = False) -> list[bytes]:
@@ -49,7 +51,8 @@ def variety() -> Iterator[bytes]:
     for kind, code, rest in ((3, 0, 0), (3, 1, 0), (3, 2, 0), (3, 3, 0), (3, 4, 1400), (3, 9, 0), (3, 10, 0), (3, 13, 0), (11, 0, 0),
                              (11, 1, 0), (5, 1, other), (8, 0, 5), (0, 0, 5)):  # fmt: skip
         yield from frames(4, 1, icmp4.build(icmp4.Icmp4(kind, code, rest, quoted)))
-    quoted, ends = datagram(5, 6, b"x" * 20, 6)[0][14:], tuple(map(int, ENDS[6]))
+    quoted = datagram(5, 6, b"x" * 20, 6)[0][14:]
+    ends = tuple(map(int, ENDS[6]))
     for kind, code, rest in ((1, 0, 0), (1, 1, 0), (1, 2, 0), (1, 3, 0), (1, 4, 0), (2, 0, 1400), (3, 0, 0), (3, 1, 0), (128, 0, 5),
                              (133, 0, 0), (131, 0, 0), (132, 0, 0), (130, 0, 0)):  # fmt: skip
         yield from frames(6, 58, icmp6.build(icmp6.Icmp6(kind, code, rest, quoted), *ends))

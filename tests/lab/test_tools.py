@@ -115,7 +115,8 @@ def test_ip_output_matches_iproute2(net: Network) -> None:
     lo += "    link/loopback 00:00:00:00:00:00 brd 00:00:00:00:00:00\n"
     index = net.nodes["node1"].guests["vm1"].index
     device = f"{index}: vm1: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1500 qdisc noqueue state UNKNOWN group default qlen 1000\n"
-    mac, lasting = "    link/ether 02:00:00:00:00:01 brd ff:ff:ff:ff:ff:ff\n", "       valid_lft forever preferred_lft forever\n"
+    mac = "    link/ether 02:00:00:00:00:01 brd ff:ff:ff:ff:ff:ff\n"
+    lasting = "       valid_lft forever preferred_lft forever\n"
     lo += f"    inet 127.0.0.1/8 scope host lo\n{lasting}    inet6 ::1/128 scope host \n{lasting}"
     inet = f"    inet 10.0.1.1/24 scope global vm1\n{lasting}"
     inet6 = f"    inet6 fe80::ff:fe00:1/64 scope link \n{lasting}    inet6 fd00:1::1/64 scope global \n{lasting}"

@@ -13,7 +13,8 @@ SETUPS = {
 
 @pytest.mark.parametrize("protocol", SETUPS)
 def test_redundant_uplink_causes_no_loop_and_takes_over_when_the_first_fails(protocol):
-    net, (setup, command, shown) = Network(), SETUPS[protocol]
+    net = Network()
+    setup, command, shown = SETUPS[protocol]
     for number in (1, 2):
         net.node(f"n{number}", f"192.168.0.{number}")
     for number in (1, 2):

@@ -19,7 +19,8 @@ def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     net.must("node1", "ovn-nbctl ls-add net0 -- lsp-add net0 gw -- lsp-set-type gw vtep -- lsp-set-addresses gw unknown")
     net.must("node1", "ovn-nbctl lsp-set-options gw vtep-physical-switch=rack vtep-logical-switch=net0")
     for number in (1, 2):
-        node, name = f"node{number}", f"vm{number}"
+        node = f"node{number}"
+        name = f"vm{number}"
         net.must(node, "ovs-vsctl set open . external_ids:ovn-encap-type=geneve,vxlan")
         net.must("node1", f"ovn-nbctl lsp-add net0 {name} -- lsp-set-addresses {name} '{MACS[name]} 10.0.0.{number}'")
         net.guest(node, name, MACS[name], f"10.0.0.{number}/24", port=name)

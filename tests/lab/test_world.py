@@ -33,7 +33,8 @@ class Ticker:
 
 
 def test_state_machine_runs_at_each_of_its_deadlines() -> None:
-    world, heard = World(), list[object]()
+    world = World()
+    heard = list[object]()
     world.join(Ticker(3), lambda effects: heard.append((world.now, effects)))
     world.run(10)
     assert heard == [(1.0, [1]), (2.0, [2]), (3.0, [3])]
@@ -41,7 +42,8 @@ def test_state_machine_runs_at_each_of_its_deadlines() -> None:
 
 
 def test_wakeup_runs_a_state_machine_that_has_no_deadline() -> None:
-    world, heard = World(), list[object]()
+    world = World()
+    heard = list[object]()
     ticker = Ticker(0)
     bell = world.join(ticker, heard.extend)
     world.run(5)
@@ -52,7 +54,8 @@ def test_wakeup_runs_a_state_machine_that_has_no_deadline() -> None:
 
 
 def test_events_scheduled_for_the_same_time_run_in_order() -> None:
-    world, heard = World(), list[str]()
+    world = World()
+    heard = list[str]()
     for letter in "abc":
         world.after(1, lambda letter=letter: heard.append(letter))  # type: ignore[misc]
     world.run(1)

@@ -203,7 +203,8 @@ def cases(pair: Pair, table: type[Table]) -> Iterator[Case]:
 
 
 def _of_column(there: Table, column: str, type_: Type) -> Iterator[Case]:
-    table, held = type(there), getattr(there, column)
+    table = type(there)
+    held = getattr(there, column)
     key = f"{table.__table__}.{column}"
     for name, value in OPTIONS.get(key, {}).items():
         yield Case(table, there.uuid, column, {**held, name: value}, f"{key}:{name} of {there.uuid}")

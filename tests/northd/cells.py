@@ -141,7 +141,9 @@ def fabric(number: int) -> Iterator[Table]:
         options={"chassis": f"hv{number}"}, load_balancer=(f"lb-{number}",),
     )  # fmt: skip
     for last, name in enumerate(("edge", "inner"), start=1):
-        end, side, network = f"{name}-end-{number}", f"{name}-side-{number}", f"10.{200 + number}.0.{last}/24"
+        end = f"{name}-end-{number}"
+        side = f"{name}-side-{number}"
+        network = f"10.{200 + number}.0.{last}/24"
         yield nb.LogicalRouterPort(end, name=end, mac=f"00:00:00:05:{number:02x}:{last:02x}", networks=(network,))
         yield nb.LogicalSwitchPort(side, name=side, type="router", options={"router-port": end})
     vpn = {"dynamic-routing-vni": "7", "dynamic-routing-redistribute": "ip"}
@@ -174,7 +176,8 @@ def shared(numbers: range) -> Iterator[Table]:
 
 def network(cells: int) -> Pair:
     """A compiled network with `cells` cells, including their chassis and learned rows."""
-    pair, numbers = Pair(), range(cells)
+    pair = Pair()
+    numbers = range(cells)
     pair.load([*shared(numbers), *(row for number in numbers for row in cell(number))])
     pair.hear(*(Insert(type(row), values_of(row), uuid=row.uuid) for number in numbers for row in chassis(number)), now=1.0)
     pair.hear(*(operation for number in numbers for operation in learned(pair, number)), now=1.0)

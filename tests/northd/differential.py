@@ -80,7 +80,8 @@ Command = str | list[dict[str, Any]]
 
 def reference_history(commands: Iterable[Command]) -> History:
     """Run the commands on upstream, one step each. If upstream fails on a command, the history ends before it."""
-    wanted, fault = list(commands), ""
+    wanted = list(commands)
+    fault = ""
     while True:
         done: list[Step] = []
         try:
@@ -203,7 +204,8 @@ class Ours:
         ports = {row.logical_port: uuid for uuid, row in self.sb.tables["Port_Binding"].rows.items()}  # type: ignore[attr-defined]
         rows = []
         for uuid, row in said.items():
-            datapath, port = datapaths.get(row["datapath"][1]), ports.get(row["logical_port"])
+            datapath = datapaths.get(row["datapath"][1])
+            port = ports.get(row["logical_port"])
             if datapath and port:
                 full = {**row, "datapath": ["uuid", datapath], "logical_port": ["uuid", port]}
                 rows.append(row_from_json(SB_TABLES["Learned_Route"], uuid, full))
@@ -307,7 +309,8 @@ def essential_differences(history: History) -> list[str]:
 
 def differences(theirs: Iterable[str], ours: Iterable[str]) -> list[str]:
     """The rows that only one side has, marked `-` for upstream and `+` for pyovn."""
-    missing, extra = Counter(theirs) - Counter(ours), Counter(ours) - Counter(theirs)
+    missing = Counter(theirs) - Counter(ours)
+    extra = Counter(ours) - Counter(theirs)
     return sorted([f"- {line}" for line in missing.elements()] + [f"+ {line}" for line in extra.elements()], key=lambda line: line[2:])
 
 
@@ -323,7 +326,8 @@ def recorded_path(name: str) -> Path:
 
 def record(name: str, history: History) -> None:
     """Save a history: the changes of each step, and the fingerprints of upstream's final rows."""
-    steps, before = [], Step({}, {})
+    steps = []
+    before = Step({}, {})
     for step in history.steps:
         steps.append([_changed(before.northbound, step.northbound), _changed(before.southbound, step.southbound)])
         before = step
@@ -334,7 +338,8 @@ def record(name: str, history: History) -> None:
 def recorded(name: str) -> tuple[list[Step], list[str]]:
     """Load a recording: its steps, and the fingerprints of upstream's final rows."""
     kept = json.loads(recorded_path(name).read_text())
-    steps, before = [], Step({}, {})
+    steps = []
+    before = Step({}, {})
     for northbound, southbound in kept["steps"]:
         before = Step(_applied(before.northbound, northbound), _applied(before.southbound, southbound))
         steps.append(before)
@@ -345,7 +350,8 @@ def _changed(before: Dump, after: Dump) -> dict[str, dict[str, Any]]:
     """The rows that changed between two dumps, with their new contents; None for a deleted row."""
     changes: dict[str, dict[str, Any]] = {}
     for table in after:
-        old, new = before.get(table, {}), after[table]
+        old = before.get(table, {})
+        new = after[table]
         rows: dict[str, Any] = {uuid: row for uuid, row in new.items() if old.get(uuid) != row}
         rows |= dict.fromkeys(old.keys() - new.keys())
         if rows or table not in before:

@@ -61,7 +61,8 @@ class Past:
                 flow = placed.flow
                 words = flow.stage.name.lower(), flow.priority, flow.match, flow.actions
                 self.claims.setdefault(words, set()).add(flow.hint[:8])
-        switches, routers = self.rows(LogicalSwitch), self.rows(LogicalRouter)
+        switches = self.rows(LogicalSwitch)
+        routers = self.rows(LogicalRouter)
         for row in chain[LogicalSwitch | LogicalRouter](switches, routers):
             ports: frozenset[str] = frozenset(row.ports)
             if not self.ports.get(row.uuid, ports) <= ports:
@@ -113,7 +114,8 @@ def _is_excused(theirs: str, ours: str, past: Past, excuses: Excuses) -> bool:
     other, other_text = ours[2:].split(" ", 1)
     if table != other or table not in excuses:
         return False
-    their_row, our_row = json.loads(text), json.loads(other_text)
+    their_row = json.loads(text)
+    our_row = json.loads(other_text)
     differing = {name for name in their_row if their_row[name] != our_row[name]}
     return bool(differing) and any(differing <= columns and excuse(their_row, our_row, past) for columns, excuse in excuses[table])
 
@@ -140,7 +142,8 @@ def chosen_way(theirs: Row, ours: Row, past: Past) -> bool:
 
 def _way(actions: str) -> tuple[str, str]:
     """The next hop and the output port that a flow's actions set."""
-    hop, port = re.search(r"reg0 = ([0-9a-f.:]+);", actions), re.search(r'outport = "([^"]*)"', actions)
+    hop = re.search(r"reg0 = ([0-9a-f.:]+);", actions)
+    port = re.search(r'outport = "([^"]*)"', actions)
     return hop[1] if hop else "", port[1] if port else ""
 
 
@@ -227,7 +230,9 @@ OWN_DHCP_OPTIONS: set[str] = set()
 
 def in_common(lines: Iterable[str]) -> Iterator[str]:
     """The normalized rows of either implementation, with the deliberate differences removed."""
-    others, corrected, flows = [], [], dict[str, set[str]]()
+    others = []
+    corrected = []
+    flows = dict[str, set[str]]()
     vacated = set()
     for line in lines:
         if line.startswith("DHCP") and json.loads(line.partition(" ")[2])["name"] in OWN_DHCP_OPTIONS:

@@ -62,8 +62,10 @@ class Chassis:
 
     def hear_group(self) -> str:
         """Report that a port has joined a multicast group."""
-        port, name = f"p{self.number(12)}", self.name()
-        binding, chassis = f"find Port_Binding logical_port={port}", f"$(ovn-sbctl --bare --columns _uuid find Chassis name={name})"
+        port = f"p{self.number(12)}"
+        name = self.name()
+        binding = f"find Port_Binding logical_port={port}"
+        chassis = f"$(ovn-sbctl --bare --columns _uuid find Chassis name={name})"
         columns = (
             f"address=239.0.0.{self.number(3)} datapath=$(ovn-sbctl --bare --columns datapath {binding}) chassis={chassis}"
             f" chassis_name={name} ports=$(ovn-sbctl --bare --columns _uuid {binding})"

@@ -75,7 +75,8 @@ def learn(draft: Draft) -> Iterator[str]:
     if draft.random.random() < 0.2:
         yield f"ovn-sbctl --all destroy learned_route {found('learned_route', f'ip_prefix={prefix}')}".replace("--all ", "")
         return
-    datapath, binding = found("datapath_binding", f"external_ids:name={router}"), found("port_binding", f"logical_port={where}")
+    datapath = found("datapath_binding", f"external_ids:name={router}")
+    binding = found("port_binding", f"logical_port={where}")
     next_hop = draft.random.choice([hop(draft), hop(draft), "10.7.0.2", "fe80::9", "10.3.0.0/24"])
     yield (f"ovn-sbctl create learned_route datapath={datapath} logical_port={binding} ip_prefix='\"{prefix}\"' nexthop='\"{next_hop}\"'")
 

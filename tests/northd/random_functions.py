@@ -46,7 +46,8 @@ def add_function(draft: Draft, name: str) -> Iterator[str]:
 
 def group(draft: Draft) -> Iterator[str]:
     """Add a group, add or remove a member, or set the group's fallback."""
-    name, member = some_group(draft), some_function(draft)
+    name = some_group(draft)
+    member = some_function(draft)
     yield draft.random.choice([
         f"ovn-nbctl --may-exist nfg-add {name} {201 + int(name[3:])} inline {member}",
         f"ovn-nbctl --may-exist nfg-add-nf {name} {member}",
@@ -58,7 +59,8 @@ def group(draft: Draft) -> Iterator[str]:
 
 def acl(draft: Draft) -> Iterator[str]:
     """Add an ACL to a switch or port group, usually with a network function group."""
-    number, direction = next(draft.numbers), draft.random.choice(["from-lport", "to-lport"])
+    number = next(draft.numbers)
+    direction = draft.random.choice(["from-lport", "to-lport"])
     holder = draft.random.choice([draft.random.choice(draft.switches), "pg"])
     action = draft.random.choice(["allow-related", "allow-related", "allow", "drop", "allow-stateless"])
     option = draft.random.choice(["", "--label=7 ", "--apply-after-lb "] if direction == "from-lport" else ["", "--label=7 "])

@@ -51,7 +51,8 @@ def add_port(draft: Draft) -> Iterator[str]:
     """Add a VM port, or a port of another type."""
     if not draft.switches:
         return
-    switch, name = draft.random.choice(draft.switches), f"p{next(draft.numbers)}"
+    switch = draft.random.choice(draft.switches)
+    name = f"p{next(draft.numbers)}"
     draft.ports.append((switch, name))
     yield f"ovn-nbctl lsp-add {switch} {name}"
     type_ = draft.random.choice(["", "", "", "", "localport", "virtual", "external", "localnet"])
@@ -72,9 +73,11 @@ def connect(draft: Draft) -> Iterator[str]:
         name = f"lr{next(draft.numbers)}"
         draft.routers.append(name)
         yield f"ovn-nbctl lr-add {name}"
-    router, switch = draft.random.choice(draft.routers), draft.random.choice(draft.switches)
+    router = draft.random.choice(draft.routers)
+    switch = draft.random.choice(draft.switches)
     number = next(draft.numbers)
-    port, side = f"{router}-{number}", f"{switch}-{number}"
+    port = f"{router}-{number}"
+    side = f"{switch}-{number}"
     draft.router_ports.append((router, port, number))
     networks = f"192.168.{number}.1/24" + (f" fd0{number % 10}:{number}::1/64" if draft.random.random() < 0.4 else "")
     yield f"ovn-nbctl lrp-add {router} {port} {draft.mac()} {networks}"

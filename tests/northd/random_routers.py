@@ -39,7 +39,8 @@ def port(draft: Draft) -> str:
 
 def hop(draft: Draft) -> str:
     """A next hop, mostly in a network of the router."""
-    number, host = draft.random.randrange(1, 4), draft.random.randrange(2, 200)
+    number = draft.random.randrange(1, 4)
+    host = draft.random.randrange(2, 200)
     return draft.random.choice([f"10.{number}.0.{host}", f"10.{number}.0.{host}", f"10.3.0.{host}", f"fd03::{host:x}", f"10.9.0.{host}"])
 
 

@@ -196,7 +196,8 @@ class RandomRows:
         return name if self.strays or name not in named else self.drawn.name("none", 99)
 
     def _value(self, table: TableSchema, column: Column) -> Any:
-        key, type_ = f"{table.name}.{column.name}", column.type
+        key = f"{table.name}.{column.name}"
+        type_ = column.type
         if key in MAPS:
             chance = min(0.3, FEW / len(MAPS[key]))
             chosen = {name: draw(self.drawn) for name, draw in MAPS[key].items() if self.random.random() < chance}
@@ -215,7 +216,8 @@ class RandomRows:
         return self._number(type_.key) if type_.key.kind == "integer" and type_.is_scalar else None
 
     def _number(self, base: BaseType) -> int:
-        low, high = int(base.low or 0), int(base.high if base.high is not None else MANY)
+        low = int(base.low or 0)
+        high = int(base.high if base.high is not None else MANY)
         return self.random.randint(low, max(low, min(high, MANY)))
 
     def _references(self, table: str, column: Column) -> Any:

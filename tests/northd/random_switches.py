@@ -27,7 +27,8 @@ def some_ports(draft: Draft) -> str:
 def forwarding_group(draft: Draft) -> Iterator[str]:
     """Add a forwarding group."""
     if draft.ports:
-        number, alive = next(draft.numbers), draft.random.choice(["", "--liveness "])
+        number = next(draft.numbers)
+        alive = draft.random.choice(["", "--liveness "])
         switch = draft.random.choice(draft.switches)
         yield f"ovn-nbctl {alive}fwd-group-add fg{number} {switch} 10.9.0.{number} {draft.mac()} {some_ports(draft)}"
 
@@ -38,7 +39,8 @@ def mirror(draft: Draft) -> Iterator[str]:
         return
     _, port = draft.random.choice(draft.ports)
     _, sink = draft.random.choice(draft.ports)
-    number, way = next(draft.numbers), draft.random.choice(["from-lport", "to-lport", "both"])
+    number = next(draft.numbers)
+    way = draft.random.choice(["from-lport", "to-lport", "both"])
     how = draft.random.choice([f"gre 1 {way} 10.0.0.1", f"local {way} somewhere", f"lport {way} {sink}", f"lport {way} {sink}"])
     yield f"ovn-nbctl mirror-add m{number} {how}"
     yield f"ovn-nbctl lsp-attach-mirror {port} m{number}"
@@ -106,7 +108,8 @@ def join(draft: Draft) -> Iterator[str]:
 
 def elsewhere(draft: Draft) -> Iterator[str]:
     """Add a container port, or a `remote`, `vtep` or `l2gateway` port."""
-    switch, port = draft.random.choice(draft.switches), f"e{next(draft.numbers)}"
+    switch = draft.random.choice(draft.switches)
+    port = f"e{next(draft.numbers)}"
     if draft.ports and draft.random.random() < 0.5:
         _, parent = draft.random.choice(draft.ports)
         yield f"ovn-nbctl lsp-add {switch} {port} {parent} {next(draft.numbers)}"
@@ -126,7 +129,8 @@ def acl(draft: Draft) -> Iterator[str]:
 
 def template(draft: Draft) -> Iterator[str]:
     """Add a load balancer with template variables."""
-    number, ipv6 = next(draft.numbers), draft.random.random() < 0.3
+    number = next(draft.numbers)
+    ipv6 = draft.random.random() < 0.3
     columns = "options:address-family=ipv6 " if ipv6 else ""
     extra = draft.random.choice(["", "options:reject=true ", "options:event=true ", "options:affinity_timeout=60 "])
     backends = draft.random.choice([f"^B{number}", f"^B{number}:^P,^C{number}:80", ""])

@@ -79,7 +79,8 @@ def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
     """Replacement values for the columns of a flow that, in upstream, depend on the order of earlier changes: ids are masked, and ambiguous
     stage hints are removed.
     """
-    ids, text = dict(map(tuple, columns["external_ids"])), columns["match"] + columns["actions"]
+    ids = dict(map(tuple, columns["external_ids"]))
+    text = columns["match"] + columns["actions"]
     replaced: dict[str, Any] = {}
     if ids.get("stage-name") in NUMBERED:
         replaced = {name: NUMBERS.sub(r"\1\2N", columns[name]) for name in ("match", "actions")}

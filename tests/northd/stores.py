@@ -20,7 +20,8 @@ class Pair:
     """A northbound and a southbound database, an ovn-northd between them, and a client of each."""
 
     def __init__(self) -> None:
-        self.nb_database, self.sb_database = new_database(nb), new_database(sb)
+        self.nb_database = new_database(nb)
+        self.sb_database = new_database(sb)
         self.nb, self.sb = Local(self.nb_database), Local(self.sb_database)
         self.locks = Locks()
         self.northd = self.another_northd()
@@ -76,6 +77,7 @@ def differs(pair: Pair) -> str:
     changes = []
     for old, new in zip(before, (dump_of(pair.sb_database), dump_of(pair.nb_database))):
         for table in new:
-            was, now = old[table], new[table]
+            was = old[table]
+            now = new[table]
             changes += [f"{table} {uuid}: {was.get(uuid)} -> {now.get(uuid)}" for uuid in was | now if was.get(uuid) != now.get(uuid)]
     return "\n".join(changes) or "a transaction that changes nothing"

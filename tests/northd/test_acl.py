@@ -109,7 +109,8 @@ def test_port_group_acl_applies_on_every_switch_with_a_member() -> None:
 
 
 def test_changed_acl_recomputes_only_its_own_flows() -> None:
-    first, second = acl("a", "drop"), acl("b", "drop")
+    first = acl("a", "drop")
+    second = acl("b", "drop")
     db = engine(with_acls(first, second))
     db.take(FLOWS)
     ran: list[tuple[str, object]] = []

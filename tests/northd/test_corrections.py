@@ -69,7 +69,8 @@ def test_new_member_of_large_sets_is_the_only_element_that_northd_sends(monkeypa
     group = nb.PortGroup("group", name="group", ports=tuple(sorted(each.uuid for each in ports)))
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.AddressSet("set", name="set", addresses=MANY), group, *switch(*ports)])
-    sent, transact = [], pair.northd.sb.transact
+    sent = []
+    transact = pair.northd.sb.transact
     monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: sent.extend(operations) or transact(operations))
     pair.say(
         Insert(nb.LogicalSwitchPort, {"name": "new", "addresses": ("02:00:00:00:00:02 2.0.0.1",)}, "new"),

@@ -42,7 +42,8 @@ def started() -> Pair:
 
 def claim(pair: Pair, random: Random) -> None:
     """Bind a random port to a random chassis, or release it."""
-    bindings, chassis = pair.southbound(sb.PortBinding), pair.southbound(sb.Chassis)
+    bindings = pair.southbound(sb.PortBinding)
+    chassis = pair.southbound(sb.Chassis)
     if bindings:
         owner = random.choice([None, *(row.uuid for row in chassis)])
         pair.hear(Update(sb.PortBinding, by_uuid(random.choice(bindings).uuid), {"chassis": owner, "up": owner is not None}))
@@ -68,7 +69,8 @@ def learn(pair: Pair, random: Random) -> None:
     bindings = [row for row in pair.southbound(sb.PortBinding) if row.logical_port in ports]
     if bindings:
         at = random.choice(bindings)
-        prefix, hop = random.choice(["0.0.0.0/0", "172.16.0.0/24", "10.0.1.0/24"]), f"10.0.{random.randrange(4)}.{random.randrange(1, 30)}"
+        prefix = random.choice(["0.0.0.0/0", "172.16.0.0/24", "10.0.1.0/24"])
+        hop = f"10.0.{random.randrange(4)}.{random.randrange(1, 30)}"
         columns = {"datapath": at.datapath, "logical_port": at.uuid, "ip_prefix": prefix, "nexthop": hop}
         pair.sb.transact([Insert(sb.LearnedRoute, columns)])
 

@@ -48,7 +48,8 @@ def empty_southbound(pair):
 
 def test_key_returns_only_after_the_whole_range_although_northd_restarts(monkeypatch):
     monkeypatch.setattr("pyovn.northd.southbound.global_rows.MAX_PORT_KEY", 5)
-    pair, given = with_host(), []
+    pair = with_host()
+    given = []
     for number in range(10):
         given.append(add(pair, f"p{number}"))
         if number != 3:

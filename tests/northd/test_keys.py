@@ -42,7 +42,8 @@ def test_released_tunnel_keys_are_reused_only_when_no_unused_key_is_left() -> No
 
 
 def test_key_of_a_deleted_port_is_reused_last_even_after_wraparound() -> None:
-    keys, given = Keys(nothing_known), []
+    keys = Keys(nothing_known)
+    given = []
     keys.cycles = True
     assert allot(keys, ask("a"), ask("other", scope="elsewhere"), highest=5) == {"a": 1, "other": 1}
     assert allot(keys, ask("top", 5), highest=5) == {"top": 5}
@@ -154,7 +155,9 @@ def test_existing_tunnel_key_above_the_current_maximum_is_kept() -> None:
 
 
 def test_second_port_with_a_duplicate_name_gets_a_tunnel_key_when_the_first_is_deleted() -> None:
-    keys, here, there = Keys(lambda request: 5 if request.scope == "y" else None), ask("p", scope="x"), ask("p", scope="y")
+    keys = Keys(lambda request: 5 if request.scope == "y" else None)
+    here = ask("p", scope="x")
+    there = ask("p", scope="y")
     assert list(keys.allot((here, there), 9)) == [(there, 5)]
     assert list(keys.release((there,))) == [there]
     assert list(keys.allot((), 9)) == [(here, 1)]

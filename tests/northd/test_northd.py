@@ -22,7 +22,8 @@ NETWORK = [
 def test_nb_global_and_sb_global_are_created_when_missing() -> None:
     pair = Pair()
     pair.northd.tick(0.0)
-    (northbound,), (southbound,) = pair.northbound(nb.NBGlobal), pair.southbound(sb.SBGlobal)
+    (northbound,) = pair.northbound(nb.NBGlobal)
+    (southbound,) = pair.southbound(sb.SBGlobal)
     assert northbound.options.keys() >= {"mac_prefix", "max_tunid", "northd_internal_version", "svc_monitor_mac"}
     assert southbound.options.items() >= northbound.options.items()
 
@@ -102,7 +103,8 @@ def test_southbound_row_changed_by_another_client_is_repaired() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = dump_of(pair.sb_database)
-    flow, binding = pair.southbound(sb.LogicalFlow)[0], pair.southbound(sb.PortBinding)[0]
+    flow = pair.southbound(sb.LogicalFlow)[0]
+    binding = pair.southbound(sb.PortBinding)[0]
     pair.hear(Delete(sb.LogicalFlow, by_uuid(flow.uuid)), Update(sb.PortBinding, by_uuid(binding.uuid), {"mac": ("bad",)}))
     assert dump_of(pair.sb_database) == before
 
@@ -201,7 +203,8 @@ def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> No
     for operation in (Insert(nb.LogicalSwitch, {}, uuid="brief"), Delete(nb.LogicalSwitch, by_uuid("brief"))):
         pair.say(operation)
         first.tick(0.0)
-    looks, sent = first.db.looks, first.transactions
+    looks = first.db.looks
+    sent = first.transactions
     first.db.settle()
     assert first.db.looks == looks
     pair.hand_over(first)
@@ -214,7 +217,9 @@ def test_replaced_switch_and_its_port_bindings_change_in_one_transaction() -> No
     """
     pair = Pair()
     pair.load([*switch(port("vm", f"{MAC} 10.0.0.2")), nb.NBGlobal("global")])
-    (old,), counts, transact = pair.southbound(sb.PortBinding), [], pair.northd.sb.transact
+    (old,) = pair.southbound(sb.PortBinding)
+    counts = []
+    transact = pair.northd.sb.transact
 
     def transact_and_count(operations):
         pending = transact(operations)

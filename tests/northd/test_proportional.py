@@ -122,7 +122,10 @@ def networks() -> tuple[Pair, Pair]:
 
 def cost(pair: Pair, store: Store, make: Callable[[], None]) -> tuple[Cost, list[Change]]:
     """The cost of the change that `make` performs, and the resulting changes in `store`."""
-    db, runs, reads, told = pair.northd.db, Counter[str](), Counter[str](), pair.northd.db.reads
+    db = pair.northd.db
+    runs = Counter[str]()
+    reads = Counter[str]()
+    told = pair.northd.db.reads
 
     def on_run(function: Callable[..., Any], args: tuple[Any, ...]) -> None:
         nonlocal told
@@ -133,7 +136,8 @@ def cost(pair: Pair, store: Store, make: Callable[[], None]) -> tuple[Cost, list
 
     pair.nb.take_changes()
     pair.sb.take_changes()
-    db.on_run, looks = on_run, db.looks
+    db.on_run = on_run
+    looks = db.looks
     make()
     db.on_run = None
     assert pair.northd.due() == NEVER, "no transaction has failed"

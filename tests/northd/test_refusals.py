@@ -42,7 +42,9 @@ class Refusing(Pair):
     def __init__(self, test, message="row {} is refused"):
         super().__init__()
         self.load(NETWORK)
-        self.test, self._message, self.refusals = test, message, 0
+        self.test = test
+        self._message = message
+        self.refusals = 0
         self.nb_database.journal = self.sb_database.journal = self._check
 
     def _check(self, committed):

@@ -30,7 +30,8 @@ def test_static_dynamic_and_router_addresses_of_switch_ports_are_resolved() -> N
 
 def test_switch_port_and_router_port_are_linked_as_peers() -> None:
     db = engine(ROWS)  # type: ignore[arg-type]
-    side, other = topology.switch_port(db, "sw-lr"), topology.router_port(db, "lr-sw")
+    side = topology.switch_port(db, "sw-lr")
+    other = topology.router_port(db, "lr-sw")
     assert side is not None and other is not None
     assert (side.peer, other.peer) == ("lr-sw", "sw-lr")
     assert topology.sides_towards_routers(db, "sw") == ("sw-lr",)

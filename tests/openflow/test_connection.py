@@ -26,7 +26,8 @@ def pump(one: Connection, other: Connection, now: float = 0.0, size: int = 4096)
 
 
 def session(ours: tuple[int, ...], theirs: tuple[int, ...], size: int = 4096) -> tuple[Connection, Connection]:
-    switch, controller = Connection.accepted(ours), Connection.dialling("unix:br-int.mgmt", 5.0, theirs)
+    switch = Connection.accepted(ours)
+    controller = Connection.dialling("unix:br-int.mgmt", 5.0, theirs)
     controller.tick(0.0)
     assert controller.take() == [Open("unix:br-int.mgmt")]
     for machine in (switch, controller):

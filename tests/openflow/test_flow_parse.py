@@ -29,7 +29,8 @@ def outcome(text, command=FlowCommand.ADD, names=None):
 
 @pytest.mark.parametrize("command", FlowCommand)
 def test_cached_words_give_the_same_flow_as_reading_them_in_order(command, monkeypatch):
-    chance, tail = random.Random(command), " actions=drop" * (command < FlowCommand.DELETE)
+    chance = random.Random(command)
+    tail = " actions=drop" * (command < FlowCommand.DELETE)
     lines = [chance.choice([",", " ", ", ", "\t"]).join(chance.sample(WORDS.split(), chance.randrange(6))) + tail for _ in range(2000)]
     found = [outcome(line, command, {7: "eth0"}) for line in lines]
     monkeypatch.setattr(flow_parse, "_read_head_quickly", lambda head, command: None)

@@ -97,7 +97,8 @@ def _monitor(random: Random) -> list[Any]:
         request["where"] = _where(random, table)
     if random.random() < 0.3:
         request["select"] = {random.choice(("initial", "insert", "delete", "modify")): random.random() < 0.5}
-    ident, requests = random.choice(("m", "n", 1, None, ["x"])), {table: request if random.random() < 0.5 else [request]}
+    ident = random.choice(("m", "n", 1, None, ["x"]))
+    requests = {table: request if random.random() < 0.5 else [request]}
     return random.choice((
         ["monitor", SCHEMA, ident, {table: {"columns": request["columns"]}}],
         ["monitor_cond", SCHEMA, ident, requests],
@@ -194,7 +195,8 @@ def streams() -> Callable[[Random], None]:
             data[at : at + random.choice((0, 1, 1, 5))] = random.choice(BYTES)
         data *= random.choice((1, 1, 1, 1, 20))
         cuts = sorted(random.choices(range(len(data) + 1), k=random.choice((0, 1, 3))))
-        whole, in_pieces = _frames(bytes(data), []), _frames(bytes(data), cuts)
+        whole = _frames(bytes(data), [])
+        in_pieces = _frames(bytes(data), cuts)
         if whole != in_pieces:
             raise Failure(f"cut at {cuts}: {bytes(data)!r}")
 
@@ -203,7 +205,8 @@ def streams() -> Callable[[Random], None]:
 
 def _frames(data: bytes, cuts: list[int]) -> list[Any] | None:
     """The messages of a stream that is fed in pieces split at `cuts`. None if it is invalid or ends within a message."""
-    framer, decoded = Framer(), list[Any]()
+    framer = Framer()
+    decoded = list[Any]()
     try:
         for start, stop in zip([0, *cuts], [*cuts, len(data)]):
             decoded += map(decode, framer.feed(data[start:stop]))
@@ -262,7 +265,8 @@ def fuzz(target: str, first: int, count: int) -> None:
     try:
         for number in range(first, first + count):
             if number == first or number % INPUTS_A_SERVER == 0:
-                attempt, began = TARGETS[target](), number
+                attempt = TARGETS[target]()
+                began = number
             try:
                 attempt(Random(number))
             except Exception as error:

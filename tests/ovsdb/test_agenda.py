@@ -19,7 +19,8 @@ def test_key_that_is_scheduled_several_times_expires_at_the_earliest_time() -> N
 
 @given(st.lists(st.tuples(st.integers(0, 5), st.none() | st.integers(0, 9))))
 def test_timer_queue_keeps_the_earliest_deadline_of_each_key(steps: list[tuple[int, int | None]]) -> None:
-    agenda, expected = Agenda(), dict[int, float]()
+    agenda = Agenda()
+    expected = dict[int, float]()
     for number, due in steps:
         if due is None:
             agenda.forget(number)

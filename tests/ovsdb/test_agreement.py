@@ -46,7 +46,8 @@ def random_row(draw: random.Random, table: str) -> dict[str, Any]:
     rooms = [["uuid", uuid_of(number, "Room")] for number in numbers]
     houses = [["uuid", uuid_of(number, "House")] for number in numbers]
     ports = ["set", list(range(draw.randrange(5)))]
-    label, height = draw.choice([["set", []], "short", "much too long"]), draw.choice([1, 0.5, "x"])
+    label = draw.choice([["set", []], "short", "much too long"])
+    height = draw.choice([1, 0.5, "x"])
     held = {"rooms": ["set", rooms], "best": ["set", rooms[:1]], "friends": ["set", houses]}
     columns: dict[str, dict[str, Any]] = {
         "House": {"name": draw.choice("abcdef"), **held, "height": height},

@@ -86,9 +86,11 @@ def test_batched_rows_load_from_a_file():
 
 
 def test_relay_gets_all_rows_and_then_only_differences():
-    source, copy = empty_database(sb), empty_database(sb)
+    source = empty_database(sb)
+    copy = empty_database(sb)
     source.transact(list(insertions()))
-    followed, commits = Followed(sb.SCHEMA, lambda schema: copy), []
+    followed = Followed(sb.SCHEMA, lambda schema: copy)
+    commits = []
     copy.listeners.append(commits.append)
     requests = followed.requests(source.schema, conditional=True)
     for change in ([], [Delete(sb.PortBinding, [Condition("tunnel_key", "==", 1)])]):
@@ -104,7 +106,8 @@ def test_replicas_get_bulk_inserts_and_the_inserting_client_reuses_its_own_value
         monkeypatch.setattr(replica, "LARGE", 1 << 30)
     if case == "other server":
         monkeypatch.delitem(request.METHODS, own_rows.METHOD)
-    source, database = empty_database(sb), empty_database(sb)
+    source = empty_database(sb)
+    database = empty_database(sb)
     source.transact(list(insertions()))
     flows = InsertRows(sb.LogicalFlow, [(uuid, columns_of(row)) for uuid, row in source.tables["Logical_Flow"].rows.items()])
     later = [Update(sb.LogicalFlow, [], {"table_id": 7})] if case.startswith("changed") else []
@@ -126,7 +129,8 @@ def test_replicas_get_bulk_inserts_and_the_inserting_client_reuses_its_own_value
 
 def test_update_omits_inserted_values_only_for_the_session_that_asked_and_only_once():
     served = new_server(empty_database(sb))
-    sender, other = Client(served, 1), Client(served, 2)
+    sender = Client(served, 1)
+    other = Client(served, 2)
     for client in (sender, other):
         client.call("monitor_cond", sb.SCHEMA, "m", {"Address_Set": [{"columns": ["name"]}]})
     sender.call(own_rows.METHOD, "Address_Set")
@@ -147,7 +151,9 @@ def test_long_messages_are_framed_wherever_the_stream_is_split(seed, guesses, mo
     random = Random(seed)
     words = ["}", "{", '"', "\\", '\\"}', "x" * 3000, "y"]
     values = [{"a": [{"b": "".join(random.choices(words, k=3))} for _ in range(random.choice([0, 5, 100]))]} for _ in range(6)]
-    stream, framer, frames = " \n"[: seed % 3].join(map(json.dumps, values)).encode(), Framer(), []
+    stream = " \n"[: seed % 3].join(map(json.dumps, values)).encode()
+    framer = Framer()
+    frames = []
     while stream:
         size = random.choice([1, 700, 5000, 100_000])
         frames += framer.feed(stream[:size])

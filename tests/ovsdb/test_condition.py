@@ -12,7 +12,8 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition
 from tests.ovsdb.sample import House, Room
 
-A, B = "aaaaaaaa-0000-0000-0000-000000000001", "bbbbbbbb-0000-0000-0000-000000000001"
+A = "aaaaaaaa-0000-0000-0000-000000000001"
+B = "bbbbbbbb-0000-0000-0000-000000000001"
 HOUSE = House(A, name="mill", height=2.5, rooms=(A, B), best=A, options={"k": "v", "x": "y"}, seen=7)
 ROOM = Room(B, number=3, label=None, ports=(1, 2))
 

@@ -99,8 +99,11 @@ def test_change_of_a_large_set_reaches_only_the_clients_whose_element_is_added_o
 def test_copies_stay_right_if_conditions_test_columns_that_are_not_monitored(seed, monkeypatch):
     monkeypatch.setattr(download, "MANY_ROWS", 2)
     monkeypatch.setattr(download, "BATCH_ROWS", 3)
-    random, (writer, clients) = Random(seed), crowd(8)
-    table, wanted, copies = writer.server.databases[NB].database.tables["Address_Set"], {}, {each.port: {} for each in clients}
+    random = Random(seed)
+    writer, clients = crowd(8)
+    table = writer.server.databases[NB].database.tables["Address_Set"]
+    wanted = {}
+    copies = {each.port: {} for each in clients}
 
     def where(client):
         wanted[client.port] = random.sample("abc", random.randrange(1, 3))
@@ -109,7 +112,8 @@ def test_copies_stay_right_if_conditions_test_columns_that_are_not_monitored(see
     for each in clients:
         each.call("monitor_cond", NB, "m", {"Address_Set": [{"columns": ["external_ids"], "where": where(each)}]})
     for _ in range(60):
-        letters, ids = random.sample("abc", random.randrange(4)), ["map", [["k", random.choice("xy")]]]
+        letters = random.sample("abc", random.randrange(4))
+        ids = ["map", [["k", random.choice("xy")]]]
         row = random.choice([{"addresses": ["set", letters]}, {"addresses": ["set", letters], "external_ids": ids}])
         update = {"op": "update", "table": "Address_Set", "where": [["name", "==", random.choice("12345678")]], "row": row}
         writer.send(Request("transact", [NB, update], 1))
@@ -211,7 +215,8 @@ def test_commit_for_many_clients_takes_several_iterations_in_which_probes_are_an
     for each in clients:
         each.call("monitor_cond", NB, "m", monitor(each.port))
     slow_down(writer.server)
-    prober, reached = Client(writer.server, 99), []
+    prober = Client(writer.server, 99)
+    reached = []
     writer.send(Request("transact", [NB, *common_rows(1)], 1))
     prober.send(PROBE)
     for _ in iterations(writer.server, prober, *clients):
@@ -321,7 +326,8 @@ def test_client_with_conditions_downloads_its_rows_instead_of_resuming_across_a_
 
 def test_long_requests_and_ended_sessions_of_a_crowd_are_handled_over_several_iterations():
     writer, clients = crowd(20)
-    machine, audience = writer.server, writer.server.databases[NB].audience
+    machine = writer.server
+    audience = writer.server.databases[NB].audience
     slow_down(machine)
     for each in clients:
         data = encode(Request("monitor_cond", [NB, "m" * 3000, monitor(each.port)], 1))

@@ -221,7 +221,8 @@ def test_a_full_disk_refuses_the_transaction_and_loses_nothing() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
-    before, data = contents(file.database), bytes(storage.files["db"])
+    before = contents(file.database)
+    data = bytes(storage.files["db"])
     storage.fail_append = (25, OSError(errno.ENOSPC, "No space left on device"))
     results = run(file.database, {"op": "update", "table": "House", "where": [], "row": {"name": "barn"}})
     assert results[-1] == {"error": "I/O error", "details": "db: write failed", "io-error": "No space left on device"}

@@ -147,13 +147,16 @@ def fresh() -> CrashStorage:
 
 def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
     """Run `live` once for each of its file system steps, with the fault injected at that step. Yields the resulting storage and history."""
-    storage, history = fresh(), History()
+    storage = fresh()
+    history = History()
     live(storage, history)
     assert history.acknowledged == set(history.asked)
     assert {"open", "append", "sync", "create", "replace", "sync_folder", "close"} <= set(storage.steps)
     for step in range(len(storage.steps)):
-        storage, history = fresh(), History()
-        storage.fault, storage.fault_at = fault, step
+        storage = fresh()
+        history = History()
+        storage.fault = fault
+        storage.fault_at = step
         try:
             live(storage, history)
         except Killed:
@@ -199,7 +202,8 @@ def test_commits_that_survive_a_power_cut_have_no_gaps() -> None:
 
 
 def test_database_file_stays_usable_after_an_abandoned_compaction() -> None:
-    storage, history = fresh(), History()
+    storage = fresh()
+    history = History()
     file = open_file(new_world(storage), "db")
     history.build(file, durable=True)
     steps = file.compaction("small")

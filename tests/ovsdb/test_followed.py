@@ -37,7 +37,8 @@ STEPS: list[list[Operation]] = [
 
 
 def test_relay_has_the_same_rows_and_transaction_id_as_its_source_after_each_commit() -> None:
-    source, copy = empty_database(), empty_database()
+    source = empty_database()
+    copy = empty_database()
     copy.transact([Insert(SWITCH, {"name": "of old"})])
     wire = wired(source, copy)
     wire.run()
@@ -50,7 +51,8 @@ def test_relay_has_the_same_rows_and_transaction_id_as_its_source_after_each_com
 
 
 def test_relay_catches_up_after_a_disconnect() -> None:
-    source, copy = empty_database(), empty_database()
+    source = empty_database()
+    copy = empty_database()
     source.transact(STEPS[0])
     wire = wired(source, copy)
     wire.run()
@@ -65,7 +67,8 @@ def test_relay_catches_up_after_a_disconnect() -> None:
 
 
 def test_excluded_tables_are_not_replicated() -> None:
-    source, copy = empty_database(), empty_database()
+    source = empty_database()
+    copy = empty_database()
     copy.transact([Insert(nb.AddressSet, {"name": "own"})])
     source.transact([Insert(nb.AddressSet, {"name": "other"}), *STEPS[0]])
     wired(source, copy, exclude=frozenset({"Address_Set"})).run()
@@ -74,7 +77,8 @@ def test_excluded_tables_are_not_replicated() -> None:
 
 
 def test_server_refuses_to_replicate_itself() -> None:
-    source, copy = empty_database(), empty_database()
+    source = empty_database()
+    copy = empty_database()
     server = new_server(source)
     wire = Wire(Replica(Followed(nb.SCHEMA, lambda schema: copy), ["unix:a"], not_server=server.server_id), {"unix:a": server})
     source.transact(STEPS[0])
@@ -84,7 +88,8 @@ def test_server_refuses_to_replicate_itself() -> None:
 
 
 def test_source_with_a_smaller_schema_is_accepted() -> None:
-    ours, schema_json = schema_of(nb), schema_of(nb).to_json()
+    ours = schema_of(nb)
+    schema_json = schema_of(nb).to_json()
     del schema_json["tables"]["Mirror"], schema_json["tables"]["Logical_Switch"]["columns"]["copp"]
     schema_json["tables"]["Logical_Switch_Port"]["columns"].pop("mirror_rules")
     schema_json["version"] = "1.0.0"
@@ -99,7 +104,8 @@ def test_source_with_a_larger_schema_is_refused() -> None:
     schema_json["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
     schema_json["version"] = "99.0.0"
     schema = schema_from_json(schema_json)
-    source, copy = Database(schema, tables_of(nb), empty_database().new_uuid), empty_database()
+    source = Database(schema, tables_of(nb), empty_database().new_uuid)
+    copy = empty_database()
 
     def accept(theirs: object) -> Database:
         check_replicable(nb.SCHEMA, copy.schema, schema)

@@ -12,7 +12,8 @@ from tests.ovsdb.sample import House
 
 def test_index_holds_one_or_many_rows_per_key() -> None:
     index = Index(keys_of_columns(("name", "height")))
-    one, two = House("u1", name="a"), House("u2", name="a")
+    one = House("u1", name="a")
+    two = House("u2", name="a")
     index.add(one)
     index.add(two)
     assert index.find(("a", 0.0)) == ("u1", "u2")

@@ -42,7 +42,8 @@ def is_answered(client, size):
 def test_only_an_unrestricted_client_with_a_lock_may_send_a_whole_database(calls, actor, read_only, largest):
     for size in (largest - 100, largest + 100):
         client = Client(new_server(colours(**OWN)), 1)
-        client.server.sessions[1].actor, client.server.sessions[1].read_only = actor, read_only
+        client.server.sessions[1].actor = actor
+        client.server.sessions[1].read_only = read_only
         for method in calls:
             assert "error" not in client.call(method, "ovn_northd")
         assert is_answered(client, size) == (size < largest)

@@ -41,7 +41,8 @@ def test_transaction_error_is_returned_in_the_pending_result() -> None:
 
 def test_blocked_wait_operation_is_retried_after_each_commit() -> None:
     database = sample_database()
-    one, other = Local(database), Local(database)
+    one = Local(database)
+    other = Local(database)
     pending = one.transact([Wait(House, [], ["name"], [{"name": "a"}]), Update(House, [], {"height": 9.0})])
     assert not pending.done
     other.transact([Insert(House, {"name": "b"})])
@@ -53,8 +54,10 @@ def test_blocked_wait_operation_is_retried_after_each_commit() -> None:
 
 
 def test_local_stores_that_share_locks_have_one_lock_owner() -> None:
-    database, locks = sample_database(), Locks()
-    one, other = Local(database, locks, "northd"), Local(database, locks, "northd")
+    database = sample_database()
+    locks = Locks()
+    one = Local(database, locks, "northd")
+    other = Local(database, locks, "northd")
     assert (one.has_lock, other.has_lock, Local(database, locks).has_lock) == (True, False, True)
     assert one.transact([Assert("northd")]).error is None
     assert other.transact([Assert("northd")]).error is not None

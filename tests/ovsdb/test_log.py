@@ -103,7 +103,8 @@ def test_database_file_with_a_flipped_bit_anywhere_is_refused() -> None:
 def test_damaged_files_are_refused(data: bytes, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         decode(data, "f")
-    expected, found = complaint.split("SHA-1 hash")[0], str(refusal.value).split("SHA-1 hash")[0]
+    expected = complaint.split("SHA-1 hash")[0]
+    found = str(refusal.value).split("SHA-1 hash")[0]
     assert found == expected
 
 

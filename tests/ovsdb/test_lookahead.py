@@ -9,7 +9,8 @@ from tests.ovsdb.wires import Client, empty_database, new_server
 
 SETS = "Address_Set"
 NEXT = {"table": SETS, "column": "external_ids", "key": "next"}
-BY_NAME, BY_ADDRESS = {"table": SETS, "column": "name", "sources": [NEXT]}, {"table": SETS, "column": "addresses"}
+BY_NAME = {"table": SETS, "column": "name", "sources": [NEXT]}
+BY_ADDRESS = {"table": SETS, "column": "addresses"}
 SEARCH = {"lookups": [BY_NAME, BY_ADDRESS], "starts": [[0, "a"]], "columns": {SETS: ["name"]}, "many": 9}
 
 

@@ -12,12 +12,14 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Mutation
 from tests.ovsdb.sample import House, Room
 
-INTEGER, REAL = Type(BaseType("integer")), Type(BaseType("real"))
+INTEGER = Type(BaseType("integer"))
+REAL = Type(BaseType("real"))
 SMALL = Type(BaseType("integer", low=0, high=2))
 SET = Type(BaseType("integer"), min=1, max=3)
 MAYBE = Type(BaseType("integer"), min=0)
 MAP = Type(BaseType("string"), BaseType("string"), 0, None)
-HIGHEST, LOWEST = 2**63 - 1, -(2**63)
+HIGHEST = 2**63 - 1
+LOWEST = -(2**63)
 
 
 @pytest.mark.parametrize(

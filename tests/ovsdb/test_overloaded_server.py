@@ -51,7 +51,8 @@ class Host:
 def serve_slowly(machine, hosts):
     """Run iterations whose shares of time last for one step each, until all hosts have a reply. Returns the time."""
     readings = iter(range(0, 1 << 62, SHARE_NS))
-    machine.budget.clock, now = readings.__next__, 0.0
+    machine.budget.clock = readings.__next__
+    now = 0.0
     for host in hosts.values():
         host.reconnect.opened(now)
     while not all(host.client.heard for host in hosts.values()):

@@ -70,7 +70,9 @@ def colours(**permission: Any) -> Database:
 OWN = {"authorization": "creator", "insert_delete": True, "update": ["set", ["value"]]}
 BY_KEY = {**OWN, "authorization": "owners:chassis"}
 ALL = {**OWN, "authorization": ""}
-MINE, THEIRS, BOTH = [["creator", "==", "alice"]], [["creator", "==", "bob"]], list[Any]()
+MINE = [["creator", "==", "alice"]]
+THEIRS = [["creator", "==", "bob"]]
+BOTH = list[Any]()
 
 
 def insert(creator: str, table: str = "Colour") -> dict[str, Any]:
@@ -166,7 +168,8 @@ OPERATIONS = st.one_of(
 
 @given(st.lists(st.lists(OPERATIONS, min_size=1, max_size=4), max_size=6))
 def test_random_operations_change_only_permitted_columns(transactions: list[list[dict[str, Any]]]) -> None:
-    database, free = colours(**OWN), colours(**OWN)
+    database = colours(**OWN)
+    free = colours(**OWN)
     server = new_server(database)
     client = Client(server, 1)
     server.sessions[1].actor = Actor("alice", "painter")

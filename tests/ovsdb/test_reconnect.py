@@ -103,7 +103,8 @@ def test_clients_spread_evenly_over_servers():
 
 @pytest.mark.parametrize("dead", ["a", "b", "c"])
 def test_backoff_does_not_grow_while_members_answer_but_have_no_leader(dead) -> None:
-    reconnect, longest = Reconnect(["a", "b", "c"]), 0.0
+    reconnect = Reconnect(["a", "b", "c"])
+    longest = 0.0
     for _ in range(30):
         now = reconnect.due()
         assert reconnect.run(now) is Action.CONNECT

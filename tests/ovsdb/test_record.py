@@ -18,7 +18,8 @@ def test_a_snapshot_is_the_schema_and_one_record_of_every_row() -> None:
 
 
 def test_snapshot_ignores_commits_made_while_it_is_encoded() -> None:
-    database, total = sample_database(), Total()
+    database = sample_database()
+    total = Total()
     run(database, {"op": "insert", "table": "House", "row": {"name": "before"}})
     pieces = []
     for piece in snapshot_pieces(database, 5, "x"):

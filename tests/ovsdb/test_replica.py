@@ -17,7 +17,8 @@ from pyovn.ovsdb.row import Table, values_of
 from pyovn.schemas import nb, sb
 from tests.ovsdb.wires import Wire, empty_database, new_server
 
-SWITCH, PORT = nb.LogicalSwitch, nb.LogicalSwitchPort
+SWITCH = nb.LogicalSwitch
+PORT = nb.LogicalSwitchPort
 
 
 def pair(database: Database, *, remembers: bool = False, **how: Any) -> Wire:
@@ -119,7 +120,8 @@ def test_reconnect_fetches_only_missed_changes(meanwhile: int, remembers: bool) 
 
 
 def test_reconnecting_to_a_server_with_another_history_reports_only_differences() -> None:
-    one, two = empty_database(), empty_database()
+    one = empty_database()
+    two = empty_database()
     for database in (one, two):
         commit(database, *switch_with_port("a"))
     wire = pair(one)
@@ -277,7 +279,8 @@ def test_unmonitored_columns_hold_their_default_values() -> None:
 
 
 def test_leader_only_client_rejects_a_follower() -> None:
-    server, bystander = new_server(empty_database()), empty_database(sb)
+    server = new_server(empty_database())
+    bystander = empty_database(sb)
     wire = Wire(Replica(nb, ["unix:a"], leader_only=True), {"unix:a": server})
     wire.run()
     assert wire.replica.connected
@@ -379,7 +382,8 @@ def test_removing_all_remotes_disconnects_the_replica():
 
 def test_conversion_between_get_schema_and_monitor_causes_a_reconnect():
     server = new_server(empty_database())
-    wire, receive = Wire(Replica(nb, ["unix:a"]), {"unix:a": server}), server.receive
+    wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": server})
+    receive = server.receive
 
     def convert_once(port, data, now):
         if isinstance(data, bytes) and b"monitor_cond_since" in data and wire.replica.epoch == 1:

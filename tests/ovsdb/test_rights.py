@@ -19,7 +19,8 @@ UNTIL_CAROL = {"op": "wait", "table": "Colour", "where": [["creator", "==", "car
 
 def session_of(server, actor=PAINTERS[0], *, read_only=False):
     client = Client(server, 1)
-    server.sessions[1].actor, server.sessions[1].read_only = actor, read_only
+    server.sessions[1].actor = actor
+    server.sessions[1].read_only = read_only
     return client
 
 
@@ -60,7 +61,9 @@ class Relayed:
     """A relay whose copy never changes. Forwarded transactions are held until `finish` runs them on `source`."""
 
     def __init__(self, **permission):
-        self.source, self.server, self.forwarded = colours(**permission), new_server(), []
+        self.source = colours(**permission)
+        self.server = new_server()
+        self.forwarded = []
         self.server.add_database(colours(**permission), forward=lambda params, then: self.forwarded.append((params, then)))
 
     def finish(self, client):

@@ -33,7 +33,8 @@ def test_replace_returns_a_new_row_with_the_same_uuid() -> None:
 
 
 def test_rows_compare_by_identity() -> None:
-    one, other = House("u1", name="a"), House("u1", name="a")
+    one = House("u1", name="a")
+    other = House("u1", name="a")
     assert one != other
     assert len({one, other, one}) == 2
     assert not hasattr(one, "__dict__")

@@ -64,7 +64,8 @@ def test_schema_without_root_tables_makes_all_tables_roots() -> None:
 
 
 def test_strong_reference_cannot_be_ephemeral_and_weak_reference_cannot_be_immutable() -> None:
-    strong, weak = {"type": "uuid", "refTable": "t"}, {"type": "uuid", "refTable": "t", "refType": "weak"}
+    strong = {"type": "uuid", "refTable": "t"}
+    weak = {"type": "uuid", "refTable": "t", "refType": "weak"}
     given = schema({"s": {"type": {"key": strong, "min": 0}, "ephemeral": True}, "w": {"type": {"key": weak, "min": 0}, "mutable": False}})
     given["tables"]["root"] = {"columns": {"c": {"type": "integer"}}, "isRoot": True}
     columns = schema_from_json(given).tables["t"].columns

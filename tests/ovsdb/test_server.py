@@ -194,7 +194,8 @@ def test_standalone_server_resends_everything_without_keep_history() -> None:
 def test_history_is_dropped_when_no_client_needs_it() -> None:
     server = new_server(empty_database())
     history = server.databases[NB].history
-    writer, slow = Client(server, 1), Client(server, 2)
+    writer = Client(server, 1)
+    slow = Client(server, 2)
     slow.call("monitor_cond", NB, "m", NAMES)
     for lags, kept in ((True, 1), (True, 2), (False, 0), (False, 0)):
         server.receive(2, Slow(lags), 0.0)
@@ -251,7 +252,8 @@ def test_lock_goes_to_the_next_waiter_on_unlock_or_disconnect_and_can_be_stolen(
 
 def test_removing_a_database_cancels_monitors_and_disconnects_clients_that_are_not_change_aware() -> None:
     server = new_server(empty_database())
-    aware, unaware = Client(server, 1), Client(server, 2)
+    aware = Client(server, 1)
+    unaware = Client(server, 2)
     aware.call("set_db_change_aware", True)
     aware.call("monitor", NB, "m", {})
     server.remove_database(NB)
@@ -305,7 +307,8 @@ def test_stalled_server_gives_clients_a_full_interval_to_answer_its_probe(ticks)
 
 def test_removing_a_database_disconnects_only_clients_that_are_not_change_aware():
     server = new_server(empty_database())
-    plain, aware = Client(server, 1), Client(server, 2)
+    plain = Client(server, 1)
+    aware = Client(server, 2)
     aware.call("set_db_change_aware", True)
     plain.call("monitor", NB, "m", NAMES)
     plain.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": [], "timeout": 1}], 5))
@@ -318,7 +321,8 @@ def test_removing_a_database_disconnects_only_clients_that_are_not_change_aware(
 @pytest.mark.parametrize("broken", ["update", "retry"])
 def test_exception_while_serving_another_clients_commit_ends_only_the_affected_session(broken, monkeypatch, caplog):
     server = new_server(empty_database())
-    writer, victim = Client(server, 1), Client(server, 2)
+    writer = Client(server, 1)
+    victim = Client(server, 2)
     if broken == "update":
         victim.call("monitor", NB, "m", NAMES)
         monkeypatch.setattr("pyovn.ovsdb.serving.monitor.View.parts", lambda *_: 1 / 0)
@@ -351,7 +355,8 @@ ABUSE = [
 @pytest.mark.parametrize("data", ABUSE, ids=lambda data: repr(data[:20]))
 def test_protocol_error_disconnects_only_that_client(data: bytes) -> None:
     server = new_server(empty_database())
-    good, bad = Client(server, 1), Client(server, 2)
+    good = Client(server, 1)
+    bad = Client(server, 2)
     bad.send(data)
     deliver(server, good, bad)
     assert bad.closed is not None and good.closed is None
@@ -360,7 +365,8 @@ def test_protocol_error_disconnects_only_that_client(data: bytes) -> None:
 
 def test_partial_message_blocks_no_other_client() -> None:
     server = new_server(empty_database())
-    good, half = Client(server, 1), Client(server, 2)
+    good = Client(server, 1)
+    half = Client(server, 2)
     half.send(b'{"id":1,"method":"echo","params":["')
     assert good.call("echo", 1) == [1]
     half.send(b'x"]}')
@@ -370,7 +376,8 @@ def test_partial_message_blocks_no_other_client() -> None:
 
 def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
     server = new_server(empty_database())
-    writer, slow = Client(server, 1), Client(server, 2)
+    writer = Client(server, 1)
+    slow = Client(server, 2)
     slow.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"]}})
     server.receive(2, Slow(True), 0.0)
     for number in range(3):
@@ -450,7 +457,8 @@ def test_replicated_commits_with_the_same_id_get_separate_updates():
 
 
 def random_where(random):
-    name, key = random.choice("abcd"), random.choice("xy")
+    name = random.choice("abcd")
+    key = random.choice("xy")
     choices = [
         ["name", "==", name], ["name", "==", name], ["name", "!=", name], ["addresses", "includes", name], False,
         ["addresses", "includes", ["set", ["a", "b"]]], ["addresses", "==", ["set", []]], ["addresses", "excludes", name],
@@ -461,9 +469,12 @@ def random_where(random):
 
 @pytest.mark.parametrize("seed", range(5))
 def test_each_client_receives_exactly_the_rows_that_match_its_monitor_conditions(seed):
-    random, server = Random(seed), new_server(empty_database())
-    writer, clients = Client(server, 0), [Client(server, port) for port in range(1, 7)]
-    wheres, copies = {}, {each.port: set() for each in clients}
+    random = Random(seed)
+    server = new_server(empty_database())
+    writer = Client(server, 0)
+    clients = [Client(server, port) for port in range(1, 7)]
+    wheres = {}
+    copies = {each.port: set() for each in clients}
 
     def apply(port, update):
         for uuid, row_update in update.get("Address_Set", {}).items():
@@ -509,7 +520,8 @@ def test_commit_is_encoded_only_for_affected_clients():
 
 
 def test_differences_of_a_commit_are_computed_once_for_clients_with_different_conditions(monkeypatch):
-    server, computed = new_server(empty_database()), []
+    server = new_server(empty_database())
+    computed = []
     monkeypatch.setattr(monitor, "difference", lambda *values: computed.append(values) or difference(*values))
     writer = Client(server, 0)
     writer.call("transact", NB, *({**INSERT, "row": {"name": str(number)}} for number in range(20)))
@@ -528,7 +540,9 @@ def test_differences_of_a_commit_are_computed_once_for_clients_with_different_co
 
 def test_memory_for_a_client_that_stops_reading_is_bounded():
     server = new_server(empty_database())
-    writer, stuck, other = Client(server, 1), Client(server, 2), Client(server, 3)
+    writer = Client(server, 1)
+    stuck = Client(server, 2)
+    other = Client(server, 3)
     for each in (stuck, other):
         each.call("monitor_cond", NB, "m", NAMES)
     server.receive(2, Slow(True), 0.0)

@@ -50,7 +50,8 @@ def test_relay_reports_a_lost_source_after_the_grace_period():
 
 def test_relay_does_not_read_its_source_while_it_owes_its_clients_updates():
     wire, first = relay_with_client("unix:a")
-    server, relay = first.server, wire.replica
+    server = first.server
+    relay = wire.replica
     for port in range(2, 12):
         Client(server, port).call("monitor_cond", NB, "m", {"Address_Set": [{}]})
     slow_down(server)

@@ -24,7 +24,8 @@ def tool(*words):
 @pytest.mark.parametrize("name", FILES)
 @pytest.mark.parametrize("release", ["first_release"])
 def test_files_of_earlier_releases_keep_all_rows_when_read_and_converted(release, name, tmp_path):
-    file, schema = shutil.copy(DATA / release / f"{name}.db", tmp_path), tmp_path / f"{name}.ovsschema"
+    file = shutil.copy(DATA / release / f"{name}.db", tmp_path)
+    schema = tmp_path / f"{name}.ovsschema"
     write(tmp_path)
     tables = [json.loads(line) for line in (DATA / release / f"{name}.json").read_bytes().splitlines()]
     selects = [{"op": "select", "table": table["caption"].split()[0], "where": [], "columns": table["headings"]} for table in tables]

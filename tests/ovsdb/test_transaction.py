@@ -12,7 +12,8 @@ from tests.ovsdb.sample import House, run, sample_database
 
 ID = "550e8400-e29b-41d4-a716-446655440000"
 OTHER = "550e8400-e29b-41d4-a716-446655440001"
-FIRST, SECOND = ("00000000-0000-0000-0000-000000000002", "00000000-0000-0000-0000-000000000003")
+FIRST = "00000000-0000-0000-0000-000000000002"
+SECOND = "00000000-0000-0000-0000-000000000003"
 MILL = {"op": "insert", "table": "House", "row": {"name": "mill", "options": ["map", [["a", "1"]]]}}
 BARN = {"op": "insert", "table": "House", "row": {"name": "barn", "height": 2}}
 SELECT = {"op": "select", "table": "House", "where": [], "columns": ["name"]}

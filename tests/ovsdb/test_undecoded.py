@@ -32,7 +32,8 @@ REFUSED = [
 
 @pytest.mark.parametrize("frame", FRAMES)
 def test_lazy_decoding_gives_the_same_message(frame: bytes) -> None:
-    message, wanted = decode_long(frame), decode(frame)
+    message = decode_long(frame)
+    wanted = decode(frame)
     assert type(message) is type(wanted)
     if isinstance(message, Request) and isinstance(wanted, Request):
         assert (message.method, message.id, [*message.params]) == (wanted.method, wanted.id, wanted.params)

@@ -34,7 +34,8 @@ def test_values_are_those_that_clients_select_now():
 )
 def test_client_that_may_be_a_relay_hides_others(method, tables, has_lock, is_complete):
     server = new_server(empty_database())
-    asking, other = Client(server, 1), Client(server, 2)
+    asking = Client(server, 1)
+    other = Client(server, 2)
     other.call(method, nb.SCHEMA, 1, tables)
     if has_lock:
         other.call("lock", "ovn_northd")

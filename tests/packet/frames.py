@@ -12,7 +12,8 @@ def ethernet(eth_type: int, payload: bytes = b"") -> bytes:
 
 def ipv4(protocol: int, payload: bytes, *, fragment: int = 0, tos: int = 0, options: bytes = b"") -> bytes:
     """A frame with an IPv4 packet; its header's checksum is zero."""
-    first, size = 0x45 + len(options) // 4, 20 + len(options) + len(payload)
+    first = 0x45 + len(options) // 4
+    size = 20 + len(options) + len(payload)
     addresses = bytes((10, 0, 0, 1, 10, 0, 0, 2))
     return ethernet(0x0800, struct.pack(">BBHHHBBH", first, tos, size, 1, fragment, 64, protocol, 0) + addresses + options + payload)
 

@@ -87,7 +87,8 @@ def test_one_way_loss_is_signaled_to_the_peer() -> None:
 
 
 def test_a_restarted_peer_is_noticed_at_once() -> None:
-    wire, seen = Wire(), []
+    wire = Wire()
+    seen = []
     wire.run(5)
     wire.ends = (wire.ends[0], Session(0xB2))
     wire.ends[0].on_change = lambda: seen.append(wire.ends[0].state)
@@ -128,7 +129,8 @@ def test_packet_with_a_wrong_or_missing_your_discriminator_is_ignored(packet: Bf
 
 
 def test_each_state_change_is_reported_once() -> None:
-    wire, states = Wire(), []
+    wire = Wire()
+    states = []
     wire.ends[0].on_change = lambda: states.append(wire.states[0])
     wire.run(10)
     assert states[-1] == UP and len(states) <= 5
@@ -137,7 +139,9 @@ def test_each_state_change_is_reported_once() -> None:
     assert not states
 
 
-FAST, SLOW_TX, SLOW_RX = Terms(100_000, 100_000), Terms(1_000_000, 100_000), Terms(100_000, 1_000_000)
+FAST = Terms(100_000, 100_000)
+SLOW_TX = Terms(1_000_000, 100_000)
+SLOW_RX = Terms(100_000, 1_000_000)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,9 @@ from pyovn.packet.gro import coalesce
 from pyovn.packet.offload import TCP_V4, TCP_V6, Offload, whole_frames
 from tests.vswitch.board import ipv4, ipv6
 
-ACK, PSH, FIN = 0x10, 0x08, 0x01
+ACK = 0x10
+PSH = 0x08
+FIN = 0x01
 
 
 def long_frame(is_ipv6: bool, payload: bytes, *, flags: int = ACK | PSH, size: int = 1000) -> list[bytes]:
@@ -41,7 +43,8 @@ def test_resegmenting_coalesced_frames_gives_the_original_segments_in_order(seed
     random = Random(seed)
     segments = []
     for _ in range(random.randrange(1, 4)):
-        flags, payload = random.choice((ACK, ACK | PSH, ACK | FIN)), random.randbytes(random.randrange(1, 5000))
+        flags = random.choice((ACK, ACK | PSH, ACK | FIN))
+        payload = random.randbytes(random.randrange(1, 5000))
         segments += long_frame(random.random() < 0.3, payload, flags=flags)
     for _ in range(random.randrange(4)):
         place = random.randrange(len(segments))

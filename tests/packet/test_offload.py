@@ -17,8 +17,10 @@ from pyovn.packet.offload import TCP_V4, TCP_V6, UDP_SEGMENTS, WHOLE, Offload, i
 from pyovn.packet.packet import Packet
 from tests.packet.frames import ethernet
 
-A, B = 0x0A000001, 0x0A000002
-A6, B6 = 0xFD00 << 112 | 1, 0xFD00 << 112 | 2
+A = 0x0A000001
+B = 0x0A000002
+A6 = 0xFD00 << 112 | 1
+B6 = 0xFD00 << 112 | 2
 PROTOCOLS = {6: 16, 17: 6}
 """The offset of the checksum in the transport header, keyed by IP protocol."""
 
@@ -66,7 +68,8 @@ def test_segmentation_gives_complete_packets_in_order_with_valid_checksums(versi
     l4 = offload.start
     for number, (segment, like) in enumerate(zip(segments, wanted, strict=True)):
         # Apart from lengths, ids and sequence numbers, each segment keeps the large frame's header fields, such as TTL, protocol and DF.
-        before, after = parse_flow(like), parse_flow(segment)
+        before = parse_flow(like)
+        after = parse_flow(segment)
         if protocol == 6:
             assert segment[l4 + 4 : l4 + 8] == (1000 + 100 * number).to_bytes(4, "big")
             assert segment[l4 + 13] == (0x18 if number == len(wanted) - 1 else 0x10)
@@ -100,7 +103,8 @@ CHANGES = [
 def test_rewriting_headers_before_or_after_segmentation_gives_the_same_frames(what, size, data):
     """Changing addresses, ports, tags and labels before segmentation gives the same frames as changing them afterwards."""
     frame, offload = unfinished(*what, b"a payload of some length", size)
-    early, late = [Packet(each) for each in whole_frames(frame, offload)], Packet(frame, offload=offload)
+    early = [Packet(each) for each in whole_frames(frame, offload)]
+    late = Packet(frame, offload=offload)
     fields = SETTABLE | ADDRESSES[what[0]]
     for at in data.draw(st.sets(st.sampled_from(sorted(fields)))):
         value = data.draw(st.integers(0, (1 << fields[at]) - 1))

@@ -14,8 +14,10 @@ from pyovn.packet.offload import Offload
 from pyovn.packet.packet import Packet
 from tests.packet.frames import ARP, FRAMES, SOLICIT, ethernet
 
-A, B = 0x0A000001, 0x0A000002
-A6, B6 = 0xFD00 << 112 | 1, 0xFD00 << 112 | 2
+A = 0x0A000001
+B = 0x0A000002
+A6 = 0xFD00 << 112 | 1
+B6 = 0xFD00 << 112 | 2
 
 
 def over_ipv4(protocol: int, payload: bytes) -> bytes:
@@ -41,10 +43,16 @@ def is_right(frame: bytes) -> bool:
     """Whether all checksums of an untagged IP frame are valid."""
     if frame[12:14] == b"\x08\0":
         packet = ipv4.parse(frame[14:])
-        src, dst, proto, payload = packet.src, packet.dst, packet.proto, packet.payload
+        src = packet.src
+        dst = packet.dst
+        proto = packet.proto
+        payload = packet.payload
     else:
         wide = ip6.parse(frame[14:])
-        src, dst, proto, payload = wide.src, wide.dst, wide.proto, wide.payload
+        src = wide.src
+        dst = wide.dst
+        proto = wide.proto
+        payload = wide.payload
     if proto == 132:
         return sctp.build(sctp.parse(payload)) == payload
     return checksum(payload, 0 if proto == 1 else pseudo_header(src, dst, proto, len(payload))) == 0

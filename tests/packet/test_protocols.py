@@ -13,7 +13,8 @@ from pyovn.packet import bfd, dns, geneve, icmp6, igmp, ipv6, mld, pcap, sctp, t
 from pyovn.packet.checksum import checksum
 from pyovn.packet.malformed import Malformed
 
-SRC, DST = 0xFE80 << 112 | 1, 0xFE80 << 112 | 2
+SRC = 0xFE80 << 112 | 1
+DST = 0xFE80 << 112 | 2
 
 CASES: list[tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]]] = [
     (tcp.parse, tcp.Tcp(80, 5, 1, 2, tcp.SYN | tcp.ACK, 100, b"data", b"\2\4\5\xb4"), lambda v: tcp.build(v, SRC, DST)),

@@ -5,7 +5,10 @@ import pytest
 from pyovn.packet import ethernet, icmp4, icmp6, ipv4, ipv6
 from pyovn.packet.too_big import too_big
 
-A, B, A6, B6 = 0x0A000001, 0x0A000002, 0xFD << 120 | 1, 0xFD << 120 | 2
+A = 0x0A000001
+B = 0x0A000002
+A6 = 0xFD << 120 | 1
+B6 = 0xFD << 120 | 2
 DONT_FRAGMENT = 0x4000
 
 

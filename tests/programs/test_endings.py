@@ -14,7 +14,8 @@ import pytest
 from pyovn.programs import ovsdb_tool
 from pyovn.runtime.io.storage import HEAD_BYTES, Disk
 
-ROOT, INSTALLED = Path(__file__).resolve().parents[2], Path(sys.executable).parent
+ROOT = Path(__file__).resolve().parents[2]
+INSTALLED = Path(sys.executable).parent
 ENTRY_POINT = r'^ *"?([\w-]+)"?(?::| =) "pyovn\.programs\.'
 PROGRAMS = re.findall(ENTRY_POINT, (ROOT / "setup.py").read_text() + (ROOT / "pyproject.toml").read_text(), re.M)
 MEMORY = 1 << 30

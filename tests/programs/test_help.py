@@ -67,7 +67,8 @@ def test_wrong_topic_gets_one_line(capsys, words, message):
 
 def described_types():
     """For each section of the page, the type of each key that has a description."""
-    sections, title = defaultdict(dict), ""
+    sections = defaultdict(dict)
+    title = ""
     for part in json_keys.page().parts:
         if isinstance(part, Heading):
             title = part.text
@@ -88,7 +89,8 @@ def undescribed(value, kind, sections):
 
 
 def test_json_output_has_no_undescribed_key():
-    net, sections = load(ROOT / "docs/example.toml"), described_types()
+    net = load(ROOT / "docs/example.toml")
+    sections = described_types()
     net.nbctl("--wait=hv", "set", "Logical_Switch", "web", "other_config:mcast_snop=true")
     net.must("node1", "echo 'must web db1 tcp/5432' >policy.txt")
     for title, command in (

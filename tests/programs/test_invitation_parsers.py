@@ -75,13 +75,15 @@ def damaged(data, dice):
 
 def variant(message, dice):
     """An encoded message with randomly changed values, or with damaged bytes."""
-    values, at = list(message), dice.randrange(len(message))
+    values = list(message)
+    at = dice.randrange(len(message))
     values[at : at + dice.choice((0, 1, 1, 1))] = dice.choices(VALUES, k=dice.choice((0, 1, 1, 1)))
     return json.dumps(values).encode() if dice.randrange(2) else damaged(encode(message), dice)
 
 
 def test_fuzzed_token_is_either_valid_or_refused():
-    dice, accepted = random.Random(1), []
+    dice = random.Random(1)
+    accepted = []
     for _ in range(CASES):
         inside = "ovn1." + base64.urlsafe_b64encode(variant(TOKEN, dice)).decode()
         for text in (inside, os.fsdecode(damaged(format_token(TOKEN).encode(), dice))):
@@ -97,7 +99,8 @@ def test_fuzzed_token_is_either_valid_or_refused():
 
 @pytest.mark.parametrize("message", MESSAGES, ids=lambda message: type(message).__name__)
 def test_fuzzed_message_is_either_well_typed_or_refused(message):
-    dice, kind = random.Random(2), type(message)
+    dice = random.Random(2)
+    kind = type(message)
     accepted = [found for _ in range(CASES) if (found := decode(variant(message, dice), kind)) is not None]
     assert CASES / 20 < len(accepted) < CASES / 2
     assert {tuple(map(type, found)) for found in accepted} == {tuple(get_type_hints(kind).values())}
@@ -105,7 +108,8 @@ def test_fuzzed_message_is_either_well_typed_or_refused(message):
 
 
 def test_oversized_token_or_message_is_refused_without_being_parsed(monkeypatch):
-    token, message = format_token(TOKEN._replace(secret="s" * MAX_TOKEN)), encode(Refusal("r" * MAX_MESSAGE))
+    token = format_token(TOKEN._replace(secret="s" * MAX_TOKEN))
+    message = encode(Refusal("r" * MAX_MESSAGE))
     monkeypatch.setattr(invitation.json, "loads", lambda _: pytest.fail("it was parsed"))
     with pytest.raises(ServiceError):
         parse_token(token)
@@ -116,7 +120,8 @@ class Endless:
     """A peer that never ends its line. Each read takes a second."""
 
     def __init__(self, size):
-        self.size, self.now = size, 0.0
+        self.size = size
+        self.now = 0.0
 
     def settimeout(self, seconds):
         assert seconds > 0

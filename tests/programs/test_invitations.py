@@ -71,7 +71,9 @@ def test_invited_host_gets_a_certificate_once_and_rbac_restricts_its_writes(cent
 
 
 def test_only_one_of_concurrent_requests_gets_the_certificate(central, tmp_path):
-    token, other, request = central.invite("host1"), central.invite("host2"), request_for(tmp_path, "host1")
+    token = central.invite("host1")
+    other = central.invite("host2")
+    request = request_for(tmp_path, "host1")
     with ThreadPoolExecutor(6) as pool:
         tries = [pool.submit(apply, token, request) for _ in range(6)]
     assert sorted(str(each.exception()) for each in tries) == ["None", *[UNKNOWN] * 5]
@@ -116,7 +118,8 @@ def fill(folder):
 
 def test_join_on_a_full_disk_keeps_the_token_and_the_old_certificate(central, small_disk):
     first = redeem(central.invite("host1"), small_disk / "ovn")
-    token, host = central.invite("host1", "--replace"), Central(small_disk)
+    token = central.invite("host1", "--replace")
+    host = Central(small_disk)
     before = host.files()
     fill(small_disk)
     assert "No space left" in host.refusal("join", format_token(token))
@@ -126,7 +129,8 @@ def test_join_on_a_full_disk_keeps_the_token_and_the_old_certificate(central, sm
 
 
 def test_join_keeps_the_token_if_the_disk_of_the_hosts_database_is_full(central, small_disk, tmp_path):
-    token, host = central.invite("host1"), Central(tmp_path / "host")
+    token = central.invite("host1")
+    host = Central(tmp_path / "host")
     fill(small_disk)
     line = ["ovn-ctl", "join", "--timeout=0", format_token(token)]
     done = subprocess.run([*command(line[0]), *line[1:]], env=host.env | {"OVS_DBDIR": str(small_disk)}, capture_output=True, check=False)
@@ -143,7 +147,8 @@ def test_failed_write_keeps_the_old_file_and_leaves_no_other(small_disk):
 
 
 def test_host_is_told_if_the_disk_of_the_central_node_is_full(central, tmp_path, monkeypatch):
-    token, request = central.invite("host1"), request_for(tmp_path, "host1")
+    token = central.invite("host1")
+    request = request_for(tmp_path, "host1")
 
     def fail(*_):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -155,7 +160,8 @@ def test_host_is_told_if_the_disk_of_the_central_node_is_full(central, tmp_path,
 
 
 def test_an_invitation_expires(central, tmp_path, monkeypatch):
-    token, later = central.invite("host1", "--valid-for=600"), time.time() + 601
+    token = central.invite("host1", "--valid-for=600")
+    later = time.time() + 601
     monkeypatch.setattr(time, "time", lambda: later)
     assert isinstance(central.invitations.answer(Application(token.secret, request_for(tmp_path, "host1"))), Refusal)
     assert not central.invitations.expire()
@@ -164,7 +170,8 @@ def test_an_invitation_expires(central, tmp_path, monkeypatch):
 
 
 def test_invitations_are_listed_and_cancelled(central, tmp_path):
-    token, _ = central.invite("host1"), central.invite("host2")
+    token = central.invite("host1")
+    _ = central.invite("host2")
     assert [line.partition(": valid until ")[0] for line in central.must("list-invitations").splitlines()] == ["host1", "host2"]
     central.must("cancel-invitation", "host1")
     assert "host1" not in central.must("list-invitations")
@@ -173,7 +180,8 @@ def test_invitations_are_listed_and_cancelled(central, tmp_path):
 
 
 def test_inviting_a_name_in_use_warns_and_revokes_earlier_certificates_only_with_replace(central, tmp_path):
-    token, spare = central.invite("host1"), central.invite("host1")
+    token = central.invite("host1")
+    spare = central.invite("host1")
     first = redeem(token, tmp_path / "first")
     with pytest.raises(ServiceError, match="has been used"):
         redeem(spare, tmp_path / "spare")
@@ -273,7 +281,8 @@ def test_invalid_command_line_prints_one_error_line_and_changes_nothing(central,
 def test_invitation_for_another_port_or_address_adds_a_listener(central, tmp_path):
     central.invite("host1")
     with running_central(tmp_path / "spare", is_started=False) as spare:
-        first, second = central.ports[0], spare.ports[0]
+        first = central.ports[0]
+        second = spare.ports[0]
         try:
             assert redeem(central.invite("host2", f"--db-sb-port={second}"), tmp_path).remote == f"ssl:127.0.0.1:{second}"
             central.must("cancel-invitation", "host1")
@@ -296,7 +305,9 @@ def test_invitation_that_cannot_use_its_port_changes_nothing(tmp_path):
 
 
 def test_invitation_warns_of_a_remote_on_this_node_at_which_the_database_does_not_listen(central):
-    right, wrong, relay = f"ssl:127.0.0.1:{central.ports[0]}", "ssl:127.0.0.1:1", "ssl:127.0.0.2:1"
+    right = f"ssl:127.0.0.1:{central.ports[0]}"
+    wrong = "ssl:127.0.0.1:1"
+    relay = "ssl:127.0.0.2:1"
     done = central.ctl("invite", "host1", *central.options, f"--invite-remote={right},{wrong},{relay}")
     (warning,) = (line for line in done.stderr.splitlines() if line.startswith("Warning"))
     assert f"does not listen for hosts at {wrong}." in warning and right.replace("ssl:127.0.0.1", "pssl") in warning

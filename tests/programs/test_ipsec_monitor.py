@@ -83,7 +83,8 @@ def test_ipsec_connection_is_renamed_exactly_when_its_ipsec_settings_change():
 
 
 def test_strongswan_files_are_private_and_the_operators_files_are_kept(tmp_path):
-    strongswan, folder = StrongSwan(str(tmp_path), PREFIX, 1), tmp_path / "etc/swanctl"
+    strongswan = StrongSwan(str(tmp_path), PREFIX, 1)
+    folder = tmp_path / "etc/swanctl"
     strongswan.write(configuration([tunnel(remote_name="host2")]).files)
     assert [file.stat().st_mode & 0o777 for file in folder.glob("*/*")] == [0o600] * 4
     (folder / "private/operator.pem").touch()

@@ -6,7 +6,8 @@ from pyovn.cli.services.units import options_in
 from pyovn.programs import ovn_ctl
 from pyovn.programs.services import commands, service, systemd
 
-OLD, NEW = "--ovn-controller-system-id=old", "--ovn-controller-system-id=new"
+OLD = "--ovn-controller-system-id=old"
+NEW = "--ovn-controller-system-id=new"
 
 
 @pytest.mark.parametrize(
@@ -18,7 +19,8 @@ OLD, NEW = "--ovn-controller-system-id=old", "--ovn-controller-system-id=new"
     ],
 )
 def test_join_with_a_new_chassis_name_updates_the_unit_options_and_starts_the_unit(tmp_path, monkeypatch, before, others):
-    file, started = tmp_path / "ovn-host", []
+    file = tmp_path / "ovn-host"
+    started = []
     if before:
         file.write_text(before)
     monkeypatch.setattr(systemd, "options_file", lambda _: str(file))

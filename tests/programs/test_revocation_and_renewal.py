@@ -72,7 +72,9 @@ def test_remove_host_disconnects_that_host_and_keeps_the_others_connected(centra
 
 def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path, monkeypatch):
     monkeypatch.setattr(join, "external_id", lambda *_: f"ssl:127.0.0.1:{central.ports[0]}")
-    host, removed, renew = Central(tmp_path / "host"), Central(tmp_path / "removed"), ("renew-host", f"--invite-port={central.ports[1]}")
+    host = Central(tmp_path / "host")
+    removed = Central(tmp_path / "removed")
+    renew = ("renew-host", f"--invite-port={central.ports[1]}")
     membership = redeem(central.invite("host"), host.folder / "ovn")
     redeem(central.invite("removed"), removed.folder / "ovn")
     central.must("remove-host", "removed")
@@ -103,13 +105,12 @@ def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path
 
 
 def test_revoked_host_stays_refused_when_the_revocation_list_is_damaged(tmp_path):
-    settings, file = TlsSettings(ca_cert=f"{tmp_path}/ca.pem"), tmp_path / "ca.pem.revoked"
-    old, kept, later, other = (
-        Certificate("a", "01", 9, 0),
-        Certificate("a", "02", 9, 0),
-        Certificate("a", "03", 10, 0),
-        Certificate("b", "04", 9, 0),
-    )
+    settings = TlsSettings(ca_cert=f"{tmp_path}/ca.pem")
+    file = tmp_path / "ca.pem.revoked"
+    old = Certificate("a", "01", 9, 0)
+    kept = Certificate("a", "02", 9, 0)
+    later = Certificate("a", "03", 10, 0)
+    other = Certificate("b", "04", 9, 0)
     tls = Tls(settings)
     for text in ("a 9 02\n", "a\n"):
         file.write_text(text)
@@ -127,14 +128,16 @@ def test_revocations_stay_in_force_while_the_ca_directory_is_missing(tmp_path):
     (directory := tmp_path / "switchca").mkdir()
     (directory / "cacert.pem").touch()
     (directory / "cacert.pem.revoked").write_text("host2 100\n")
-    tls, client = Tls(TlsSettings(ca_cert=str(directory / "cacert.pem"))), Certificate("host2", "01", 50, 200)
+    tls = Tls(TlsSettings(ca_cert=str(directory / "cacert.pem")))
+    client = Certificate("host2", "01", 50, 200)
     assert "revoked" in tls.refusal(client)
     directory.rename(tmp_path / "switchca.old")
     assert "revoked" in tls.refusal(client)
 
 
 def test_status_of_northd_reports_its_expiring_certificate(central, tmp_path):
-    key, certificate = str(tmp_path / "key.pem"), str(tmp_path / "northd.pem")
+    key = str(tmp_path / "key.pem")
+    certificate = str(tmp_path / "northd.pem")
     pki.openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=northd", "-days", "3", "-keyout", key, "-out", certificate)
     files = f"--ovn-northd-ssl-key={key}", f"--ovn-northd-ssl-cert={certificate}", f"--ovn-northd-ssl-ca-cert={certificate}"
     central.must("start_northd", "--ovn-manage-ovsdb=no", *files)
@@ -160,7 +163,8 @@ def test_hosts_can_renew_after_the_central_node_has_changed_its_address(tmp_path
 def test_host_that_uses_only_relays_renews_at_the_node_that_invited_it(tmp_path, monkeypatch):
     monkeypatch.setattr(join, "external_id", lambda *_: "ssl:127.0.0.2:6642")
     with running_central(tmp_path / "central") as central:
-        host, renew = Central(tmp_path / "host"), ("renew-host", f"--invite-port={central.ports[1]}")
+        host = Central(tmp_path / "host")
+        renew = ("renew-host", f"--invite-port={central.ports[1]}")
         membership = redeem(central.invite("host"), host.folder / "ovn")
         central.must("renew-central", *central.options)
         before = read_certificate(membership.tls_files[1])
@@ -182,7 +186,8 @@ def test_revoked_host_stays_refused_when_the_revocation_list_disappears(tmp_path
         staying, leaving = (redeem(central.invite(name), tmp_path / name) for name in ("staying", "leaving"))
         central.must("remove-host", "leaving")
         assert not central.accepts(leaving)
-        file, log = Path(central.invitations.authorities.revocation_file), central.folder / "ovsdb-server-sb.log"
+        file = Path(central.invitations.authorities.revocation_file)
+        log = central.folder / "ovsdb-server-sb.log"
         backup = file.rename(tmp_path / "backup")
         assert central.accepts(staying) and not central.accepts(leaving)
         assert log.read_text().count(f"|ERR|{file} is missing") == 1
@@ -208,8 +213,10 @@ def test_start_protects_the_revocation_list_of_an_earlier_release(tmp_path):
 
 
 def test_server_needs_a_revocation_list_only_after_it_has_seen_one(tmp_path):
-    settings, file = TlsSettings(ca_cert=f"{tmp_path}/ca.pem"), tmp_path / "ca.pem.revoked"
-    idle, client = Tls(settings), Certificate("host2", "01", 50, 200)
+    settings = TlsSettings(ca_cert=f"{tmp_path}/ca.pem")
+    file = tmp_path / "ca.pem.revoked"
+    idle = Tls(settings)
+    client = Certificate("host2", "01", 50, 200)
     assert idle.refusal(client) == "" and list(tmp_path.iterdir()) == []
     file.write_text("host2 100\n")
     assert "revoked" in Tls(settings).refusal(client)

@@ -19,7 +19,9 @@ class Waiting:
 
 def test_invalidation_marks_direct_readers_dirty_and_indirect_readers_suspect() -> None:
     waiting = Waiting()
-    row, near, far = Cell(("row",)), Cell((len,)), Cell((len,), owner=waiting)
+    row = Cell(("row",))
+    near = Cell((len,))
+    far = Cell((len,), owner=waiting)
     row.add_reader(near)
     near.add_reader(far)
     invalidate(row)
@@ -29,7 +31,10 @@ def test_invalidation_marks_direct_readers_dirty_and_indirect_readers_suspect() 
 
 
 def test_suspect_cell_becomes_dirty_when_a_direct_input_changes() -> None:
-    row, other, near, far = Cell(("row",)), Cell(("other",)), Cell((len,)), Cell((len,))
+    row = Cell(("row",))
+    other = Cell(("other",))
+    near = Cell((len,))
+    far = Cell((len,))
     row.add_reader(near)
     near.add_reader(far)
     other.add_reader(far)
@@ -39,7 +44,8 @@ def test_suspect_cell_becomes_dirty_when_a_direct_input_changes() -> None:
 
 
 def test_cell_tracks_its_readers_as_they_are_added_and_removed() -> None:
-    row, readers = Cell(("row",)), [Cell((len,)) for _ in range(2 * FEW)]
+    row = Cell(("row",))
+    readers = [Cell((len,)) for _ in range(2 * FEW)]
     for count, reader in enumerate(readers, 1):
         row.add_reader(reader)
         assert list(row.readers) == readers[:count]

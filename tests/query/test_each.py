@@ -34,7 +34,8 @@ PAIRS = each((Switch, pairs))
 
 
 def pair_facts(db: Engine, pair: tuple[str, str]) -> Iterator[str]:
-    switch, port = db.get(Switch, pair[0]), db.get(Port, pair[1])
+    switch = db.get(Switch, pair[0])
+    port = db.get(Port, pair[1])
     if switch and port:
         yield f"{switch.name} has {port.name}"
 
@@ -207,7 +208,8 @@ def test_bag_collection_keeps_duplicate_results() -> None:
 
 
 def test_rewind_reports_all_results_again() -> None:
-    db, names = Engine(), bag((Port, peer_facts))
+    db = Engine()
+    names = bag((Port, peer_facts))
     db.feed(appeared(Port("a", "a", {"peer": "b"}), Port("b", "b", {"peer": "a"})))
     for collection in (FACTS, names):
         db.take(collection)

@@ -165,7 +165,8 @@ def with_mtu(row, mtu):
 
 def test_row_whose_query_raises_is_skipped_until_it_changes(left_out):
     db = Engine()
-    bad, good = with_mtu(A, "nonsense"), with_mtu(B, "9000")
+    bad = with_mtu(A, "nonsense")
+    good = with_mtu(B, "9000")
     db.feed(appeared(bad, good))
     assert db.take(WIDTHS) == ((("b", 18000),), ())
     assert len(left_out) == 1
@@ -210,7 +211,8 @@ def test_cached_results_for_rows_that_were_already_gone_are_dropped() -> None:
 
 
 def test_valid_results_for_all_rows_stay_cached() -> None:
-    db, ran = Engine(), []
+    db = Engine()
+    ran = []
     ports = [Port(f"p{number}", "name", {}) for number in range(1000)]
     db.feed(appeared(*ports))
     db.on_run = lambda function, args: ran.append(args)

@@ -7,7 +7,8 @@ import socket
 from pyovn.runtime.linux.batch import NUMBER, Batch, SendBatch
 from tests.waiting import eventually
 
-IP_RECVTTL, SO_MEMINFO = 12, 55
+IP_RECVTTL = 12
+SO_MEMINFO = 55
 
 
 def queued(receiver):
@@ -47,7 +48,8 @@ def test_messages_beyond_the_batch_arrive_in_the_next_call():
 def test_send_batch_stops_at_the_first_message_that_the_kernel_refuses():
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
     with near, far:
-        batch, too_long = SendBatch(), bytes(near.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF))
+        batch = SendBatch()
+        too_long = bytes(near.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF))
         assert batch.send(near.fileno(), [b"one", b"", b"three", too_long, b"five"]) == 3
         assert batch.send(near.fileno(), [too_long, b"five"]) == 0
         assert [data for _, data, _ in Batch().receive(far.fileno(), 0)] == [b"one", b"", b"three"]

@@ -28,7 +28,8 @@ def collector() -> Iterator[Collector]:
 
 def test_garbage_cycles_are_freed_and_survivors_frozen(collector: Collector) -> None:
     before = gc.get_freeze_count()
-    gone, kept = weakref.ref(Ring()), [Ring() for _ in range(YOUNG)]
+    gone = weakref.ref(Ring())
+    kept = [Ring() for _ in range(YOUNG)]
     collector.turn(0.0)
     assert gone() is None
     assert gc.get_freeze_count() >= before + len(kept)
@@ -74,7 +75,8 @@ def test_full_garbage_collection_freezes_its_survivors_only_if_there_are_many() 
 
 
 def test_young_gc_generations_stay_small_when_new_objects_replace_old_ones():
-    pacer, objects = Pacer(), [[number] for number in range(100_000)]
+    pacer = Pacer()
+    objects = [[number] for number in range(100_000)]
     gc.collect()
     for start in range(0, len(objects), 100):
         objects[start : start + 100] = [[number] for number in range(100)]

@@ -23,7 +23,8 @@ def test_namespace_can_be_entered_after_a_visiting_process_has_left_it():
         owner.stdout.readline()
         print(owner.pid, file=visitor.stdin)
         visitor.stdout.readline()
-        wanted, entered = os.stat(f"/proc/{owner.pid}/ns/net").st_ino, []
+        wanted = os.stat(f"/proc/{owner.pid}/ns/net").st_ino
+        entered = []
         for namespace in (path for path in other_namespaces() if os.path.exists(path) and os.stat(path).st_ino == wanted):
             visitor.communicate()
             with within(namespace):

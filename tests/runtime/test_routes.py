@@ -13,8 +13,10 @@ from pyovn.vswitch.host.devices import open_tap
 from tests.waiting import eventually
 
 NAME = "tap0"
-OWN, NEIGHBOR = socket.inet_aton("198.51.100.1"), socket.inet_aton("198.51.100.2")
-NEW_ADDRESS, GET_LINK = 20, 18
+OWN = socket.inet_aton("198.51.100.1")
+NEIGHBOR = socket.inet_aton("198.51.100.2")
+NEW_ADDRESS = 20
+GET_LINK = 18
 
 
 def test_attributes_round_trip_and_stop_at_truncation():
@@ -35,7 +37,9 @@ def test_netlink_error_reply_raises_oserror():
 
 @pytest.mark.integration
 def test_route_lookup_returns_device_mtu_and_source_and_notices_an_mtu_change(own_namespace):
-    tap, routes, netlink = open_tap(NAME), Routes(), Netlink()
+    tap = open_tap(NAME)
+    routes = Routes()
+    netlink = Netlink()
     try:
         link = read_link(NAME)
         set_mtu(NAME, 1400)

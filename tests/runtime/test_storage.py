@@ -35,7 +35,8 @@ def test_file_is_appended_truncated_and_read(tmp_path: Path) -> None:
 
 def test_file_is_replaced_and_removed(tmp_path: Path) -> None:
     disk = Disk()
-    path, other = str(tmp_path / "db"), str(tmp_path / "db.tmp")
+    path = str(tmp_path / "db")
+    other = str(tmp_path / "db.tmp")
     for name, data in ((path, b"old"), (other, b"new")):
         file = disk.create(name)
         file.append(data)

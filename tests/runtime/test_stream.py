@@ -105,7 +105,10 @@ def test_backlog_grows_while_the_peer_is_not_reading(loop: Loop, ends: tuple[Str
 
 
 def test_reading_of_a_slow_tcp_peer_is_noticed_until_little_is_left(loop: Loop) -> None:
-    hall, noticed_at, received, size = Hall(loop, "ptcp:0:127.0.0.1"), [0], 0, 6_000_000
+    hall = Hall(loop, "ptcp:0:127.0.0.1")
+    noticed_at = [0]
+    received = 0
+    size = 6_000_000
     with socket.socket() as peer:
         peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         peer.connect(("127.0.0.1", hall.listener.port))

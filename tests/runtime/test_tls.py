@@ -33,7 +33,8 @@ def certify(folder: Path, name: str) -> TlsSettings:
     """Create a key and a self-signed certificate, which is also its own CA."""
     subject = ["-subj", f"/CN={name}", "-days", "2", "-keyout", f"{name}-key.pem", "-out", f"{name}.pem"]
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject], cwd=folder, check=True, capture_output=True)
-    key, certificate = str(folder / f"{name}-key.pem"), str(folder / f"{name}.pem")
+    key = str(folder / f"{name}-key.pem")
+    certificate = str(folder / f"{name}.pem")
     return TlsSettings(private_key=key, certificate=certificate, ca_cert=certificate)
 
 
@@ -61,7 +62,8 @@ def loop() -> Iterator[Loop]:
 
 def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Ear, Ear, Stream]:
     """Open a TLS connection; returns the client's and the server's stream users, and the client's stream."""
-    near, far = Ear(), Ear()
+    near = Ear()
+    far = Ear()
 
     def accept(stream: Stream) -> None:
         stream.user = far
@@ -195,7 +197,8 @@ def test_versions_and_ciphers_are_negotiated(
     assert meets(loop, Tls(replace(identity, **server)), Tls(replace(identity, **client))) is met
 
 
-V2, V3 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+V2 = ssl.TLSVersion.TLSv1_2
+V3 = ssl.TLSVersion.TLSv1_3
 LATER = EVERY_VERSION[1]
 RANGES: list[tuple[str, Any]] = [
     ("TLSv1.2,TLSv1.3", (V2, V3)), ("TLSv1.3 TLSv1.2", (V2, V3)), ("TLSv1.3-TLSv1.2", (V2, V3)), ("TLSv1.3", (V3, V3)),
@@ -237,7 +240,8 @@ def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)
     with socket.create_connection(server.getsockname()):
-        near, far = Ear(), Ear()
+        near = Ear()
+        far = Ear()
         open_stream(loop, Remote("ssl", host="127.0.0.1", port=server.getsockname()[1]), "x", near, tls=Tls(identity))
         assert not loop.run(until=lambda: near.reason is not None, timeout_s=0.1)
 
@@ -273,7 +277,8 @@ def test_client_resets_do_not_affect_the_server(loop, identity):
 
 def test_clean_shutdown_sends_close_notify(loop, identity):
     """The peer sets suppress_ragged_eofs=False, so it raises if the connection ends without close_notify."""
-    accepted, received = [], []
+    accepted = []
+    received = []
 
     def accept(stream):
         accepted.append(stream)
@@ -300,12 +305,16 @@ def test_clean_shutdown_sends_close_notify(loop, identity):
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=str)
 def test_a_client_that_resumes_its_session_is_accepted(identity: TlsSettings, version: ssl.TLSVersion) -> None:
-    server, client = Tls(identity).server(), Tls(identity).client()
+    server = Tls(identity).server()
+    client = Tls(identity).client()
     client.maximum_version = version
-    session, resumed = None, []
+    session = None
+    resumed = []
     for _ in range(2):
-        there, back = ssl.MemoryBIO(), ssl.MemoryBIO()
-        near, far = client.wrap_bio(back, there, session=session), server.wrap_bio(there, back, server_side=True)
+        there = ssl.MemoryBIO()
+        back = ssl.MemoryBIO()
+        near = client.wrap_bio(back, there, session=session)
+        far = server.wrap_bio(there, back, server_side=True)
         for end in (near, far) * 3:
             with suppress(ssl.SSLWantReadError):
                 end.do_handshake()

@@ -62,7 +62,8 @@ def test_datagrams_over_ipv6_need_no_checksum():
 
 
 def test_source_address_can_be_chosen():
-    one, two = open_udp(0), open_udp(0)
+    one = open_udp(0)
+    two = open_udp(0)
     one.send(b"x", ("127.0.0.1", two.port), SendOptions("127.0.0.2"))
     assert [datagram.source for datagram in arrived(two)] == ["127.0.0.2"]
     with pytest.raises(OSError):

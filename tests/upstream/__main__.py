@@ -93,7 +93,8 @@ def run(cases, options, trees, results):
 def main(arguments):
     options = parse(arguments)
     trees = catalog.Trees(options.ovs, options.ovn)
-    results, expected = Results(options.results), expected_failures(options.expected)
+    results = Results(options.results)
+    expected = expected_failures(options.expected)
     chosen = chosen_cases(options, trees)
     if not chosen:
         return 0

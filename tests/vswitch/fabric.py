@@ -44,7 +44,8 @@ class Fabric:
         self.wait(0)
 
     def wait(self, seconds):
-        board, until = self.board, self.board.now + seconds
+        board = self.board
+        until = self.board.now + seconds
         self._carry()
         while board.switch.due() <= until:
             board.now = max(board.now, board.switch.due()) + 1e-9
@@ -54,7 +55,8 @@ class Fabric:
     def _carry(self):
         board = self.board
         for _ in range(MAX_FRAMES):
-            effects, board.other_effects = board.other_effects + board.settle(), []
+            effects = board.other_effects + board.settle()
+            board.other_effects = []
             if not (frames := [(effect.interface, effect.frame) for effect in effects if isinstance(effect, Transmit)]):
                 return
             self._deliver(frames)
@@ -93,7 +95,9 @@ class Mixed:
     STEP_S = 0.25
 
     def __init__(self, fabric, reference):
-        self.fabric, self.reference, self._streams = fabric, reference, {}
+        self.fabric = fabric
+        self.reference = reference
+        self._streams = {}
         reference.appctl("time/stop")
 
     def vsctl(self, line):

@@ -97,7 +97,8 @@ def read_pcap(file: Path) -> list[bytes]:
     """The frames in a pcap file."""
     data = file.read_bytes()
     order = "<" if data[:4] == b"\xd4\xc3\xb2\xa1" else ">"
-    frames, at = [], 24
+    frames = []
+    at = 24
     while at + 16 <= len(data):
         (size,) = unpack(order + "I", data[at + 8 : at + 12])
         frames.append(data[at + 16 : at + 16 + size])

@@ -45,7 +45,8 @@ class Client:
 
     def send(self, data):
         """Return the bytes of the replies, the packets that were sent, and the numbers of messages that were counted."""
-        received, served = connections.RECEIVED.count, dispatch.RECEIVED.count
+        received = connections.RECEIVED.count
+        served = dispatch.RECEIVED.count
         self.connection.receive(None, data, self.board.now)
         effects = self.board.settle()
         return self.connection.take(), effects, connections.RECEIVED.count - received, dispatch.RECEIVED.count - served

@@ -14,7 +14,9 @@ from pyovn.vswitch.effects import Connect, DeviceChanged, DeviceFailed, DeviceOp
 from pyovn.vswitch.switch import Switch
 from tests.vswitch.board import Board, bridge_operations, new_database
 
-LOW, HIGH, OTHER = "3c:ec:ef:00:00:01", "3c:ec:ef:00:00:02", "02:00:00:00:00:07"
+LOW = "3c:ec:ef:00:00:01"
+HIGH = "3c:ec:ef:00:00:02"
+OTHER = "02:00:00:00:00:07"
 
 
 class Host(Board):
@@ -23,7 +25,8 @@ class Host(Board):
     def __init__(self, **cards):
         store = new_database()
         super().__init__(store, Switch(Local(store.database)))
-        self.macs, self.changes = {name: mac_number(mac) for name, mac in cards.items()}, []
+        self.macs = {name: mac_number(mac) for name, mac in cards.items()}
+        self.changes = []
         self.transact(*bridge_operations("br0", [("br0", "internal", {}), ("in0", "internal", {}), *((name, "", {}) for name in cards)]))
 
     def settle(self):
@@ -72,7 +75,8 @@ def test_bridge_takes_the_lowest_vendor_assigned_mac_of_its_ports(ignored):
 
 def test_restart_does_not_change_the_bridge_mac():
     host = Host(**{f"a{n}": OTHER for n in range(10)}, z=LOW)
-    host.switch, host.changes = Switch(Local(host.store.database)), []
+    host.switch = Switch(Local(host.store.database))
+    host.changes = []
     host.settle()
     assert (host.mac(), host.changes) == (LOW, [])
 

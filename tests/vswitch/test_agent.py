@@ -75,7 +75,8 @@ def rules(board: Board) -> list[str]:
 
 START = [rule("tcp,tcp_dst=80", 30, cookie=1), rule("tcp", 20, cookie=2), rule("ip", 10, cookie=0x101), rule("arp", 10, 1, cookie=4)]
 EVERYTHING = ["0 priority=30,tcp,tp_dst=80 1", "0 priority=20,tcp 1", "0 priority=10,ip 1", "1 priority=10,arp 1"]
-DELETE, DELETE_STRICT = FlowCommand.DELETE, FlowCommand.DELETE_STRICT
+DELETE = FlowCommand.DELETE
+DELETE_STRICT = FlowCommand.DELETE_STRICT
 COMMANDS = [
     # Each case: a command, and the positions of the flows in START that remain after it.
     (rule("", command=DELETE, table=255), []),
@@ -150,7 +151,8 @@ def check_rollback(steps: list[FlowMod | GroupMod], at: int) -> None:
     """Check that a bundle changes nothing if a failing message is inserted at position `at`."""
     board = make_board("p1", "p2")
     board.ask(*START, GroupMod(GroupCommand.ADD, 3, buckets=(Bucket((Output(1),)),)), FlowMod(actions=(Group(3),), table=2))
-    before, groups = rules(board), set(board.switch.ofproto.bridges["br0"].groups)
+    before = rules(board)
+    groups = set(board.switch.ofproto.bridges["br0"].groups)
     answers = board.ask(*bundle(*steps[:at], WRONG, *steps[at:]))
     assert any(isinstance(answer, Error) and (answer.type, answer.code) == (17, 13) for answer in answers)
     assert rules(board) == before and set(board.switch.ofproto.bridges["br0"].groups) == groups

@@ -17,7 +17,8 @@ from pyovn.vswitch.model.port import BridgePort, Kind
 from tests.vswitch.board import Board, ethernet, make_board, parse_rule
 
 BROADCAST = 0xFFFFFFFFFFFF
-GUEST, OUTSIDE = 0x020000000011, 0x02000000F022
+GUEST = 0x020000000011
+OUTSIDE = 0x02000000F022
 MEMBERS = ("m1", "m2", "m3")
 
 
@@ -224,7 +225,9 @@ def test_bond_with_one_member_behaves_like_an_ordinary_port() -> None:
 
 def test_primary_member_becomes_active_when_it_is_added_to_the_bond_again() -> None:
     ports = [BridgePort(number, name, Kind.DUMMY) for number, name in enumerate("abc", 1)]
-    every, config, active = bonds.Bonds(), bonds.BondConfig("bond0", "", primary="c"), []
+    every = bonds.Bonds()
+    config = bonds.BondConfig("bond0", "", primary="c")
+    active = []
     for members in (ports, ports[:2], ports):
         bonds.configure(every, "br0", MacTable(), {config: members})
         bonds.tick(every, lambda bond: active.append(bond.active), lambda port, frame, oam: None, 0.0)

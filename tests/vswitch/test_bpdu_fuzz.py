@@ -16,7 +16,9 @@ from tests.vswitch.fabric import Fabric
 from tests.vswitch.test_spanning_trees import PROTOCOLS, add_bridge, frame
 
 CASES = int(os.environ.get("PYOVN_FUZZ_CASES", "1000"))
-ADDRESSES, LENGTH, HEADER = 12, slice(12, 14), 14
+ADDRESSES = 12
+LENGTH = slice(12, 14)
+HEADER = 14
 VALID = [bpdu.build(Bpdu(kind, 0x3C, PriorityVector(1, 4, 2, 0x8001), Times(1)), 2) for kind in (bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)]
 PIECES = (b"\0", b"\0\0", b"\xff\xff", b"\xff" * 8, b"\x80", b"\2", b"\3", b"\x81\0", b"\5\xdc", b"\6\0")
 
@@ -25,13 +27,15 @@ def damaged(dice):
     """A BPDU with up to four parts overwritten, which may be cut or padded. It keeps its addresses."""
     data = bytearray(dice.choice(VALID))
     for _ in range(dice.randrange(5)):
-        at, piece = dice.randrange(ADDRESSES, len(data)), dice.choice((dice.randbytes(dice.randrange(4)), dice.choice(PIECES)))
+        at = dice.randrange(ADDRESSES, len(data))
+        piece = dice.choice((dice.randbytes(dice.randrange(4)), dice.choice(PIECES)))
         data[at : at + len(piece)] = piece
     return bytes(dice.choice((data, data, data[: dice.randrange(len(data))], data + dice.randbytes(dice.randrange(9000)))))
 
 
 def test_damaged_frame_is_either_refused_or_parsed_to_a_valid_bpdu():
-    dice, accepted = random.Random(1), []
+    dice = random.Random(1)
+    accepted = []
     for _ in range(5 * CASES):
         with suppress(Malformed):
             accepted.append(bpdu.parse(damaged(dice)))
@@ -58,7 +62,8 @@ def test_bpdu_with_an_oversized_length_field_is_refused(size):
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_bridge_forwards_again_after_damaged_bpdus(protocol, caplog):
-    dice, fabric = random.Random(2), Fabric()
+    dice = random.Random(2)
+    fabric = Fabric()
     add_bridge(fabric, "A", protocol, "a", "b")
     for _ in range(CASES // 2):
         fabric.send(dice.choice("ab"), damaged(dice))

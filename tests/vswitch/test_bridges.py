@@ -161,8 +161,10 @@ def test_datapath_id_is_the_lowest_vendor_assigned_mac() -> None:
 
 
 def test_standalone_bridge_learns_and_secure_bridge_does_not() -> None:
-    alone, secure = make_board("p1", "p2", "p3", fail_mode=None), make_board("p1", "p2", "p3")
-    there, back = ethernet(2, 4, 0x88CC, bytes(50)), ethernet(4, 2, 0x88CC, bytes(50))
+    alone = make_board("p1", "p2", "p3", fail_mode=None)
+    secure = make_board("p1", "p2", "p3")
+    there = ethernet(2, 4, 0x88CC, bytes(50))
+    back = ethernet(4, 2, 0x88CC, bytes(50))
     assert alone.send("p1", there) == [("p2", there), ("p3", there)]
     assert alone.send("p3", back) == [("p1", back)]
     assert alone.send("p1", there) == [("p3", there)]
@@ -288,7 +290,8 @@ def port_flags(board, name):
 
 
 def test_port_down_follows_the_device():
-    board, frame = make_board("p1", "p2", fail_mode="standalone"), ethernet(2, 4, 0x88CC, bytes(50))
+    board = make_board("p1", "p2", fail_mode="standalone")
+    frame = ethernet(2, 4, 0x88CC, bytes(50))
     board.ask(PortMod(1, 0, PortConfig.DOWN | PortConfig.NO_FLOOD, PortConfig.DOWN | PortConfig.NO_FLOOD))
     assert port_flags(board, "p1") == (PortConfig.DOWN | PortConfig.NO_FLOOD, 0)
     for is_up in (False, True):

@@ -160,7 +160,8 @@ EVERYTHING = [
 
 
 def check(tables: list[FlowMod], steps: list[object]) -> None:
-    warm, cold = make_board("p1", "p2", "p3"), make_board("p1", "p2", "p3")
+    warm = make_board("p1", "p2", "p3")
+    cold = make_board("p1", "p2", "p3")
     for board in (warm, cold):
         board.ask(*EVERYTHING, *tables)
     for step in steps:

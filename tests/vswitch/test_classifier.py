@@ -120,7 +120,8 @@ CONJUNCTIVE = [
 
 @pytest.mark.parametrize(("packet", "expected"), CONJUNCTIVE)
 def test_conjunction_matches_only_if_every_clause_matches(packet: str, expected: str) -> None:
-    first, second = (Conjunction(7, 1, 2),), (Conjunction(7, 2, 2),)
+    first = (Conjunction(7, 1, 2),)
+    second = (Conjunction(7, 2, 2),)
     rules = {"both": rule("conj_id=7,ip", 100, (Output(1),)), "else": rule("ip", 1)}
     clauses = [
         rule("ip,ip_src=10.0.0.1", 100, first), rule("ip,ip_src=10.0.0.2", 100, first),
@@ -147,7 +148,8 @@ def test_loose_match_selects_flows_that_are_at_least_as_specific(match: str, cou
 
 
 def test_overlapping_matches_are_detected() -> None:
-    web, udp = parse_match("tcp,tcp_dst=80"), parse_match("udp")
+    web = parse_match("tcp,tcp_dst=80")
+    udp = parse_match("udp")
     assert all(classifier.overlap(each, parse_match("ip,ip_src=10.0.0.1")) for each in (web, udp))
     assert not any(classifier.overlap(each, parse_match("tcp,tcp_dst=81")) for each in (web, udp))
 

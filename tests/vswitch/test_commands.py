@@ -44,7 +44,8 @@ def test_dump_conntrack_and_ct_stats_show_print_the_connections(board: Board) ->
 def test_a_connection_is_assured_after_its_handshake() -> None:
     board = make_board("p1", "p2")
     board.ask(parse_rule("ip actions=ct(commit,nat(dst=10.0.0.3)),NORMAL"))
-    request, answer = ("10.0.0.1", "10.0.0.2", 1000, 80), ("10.0.0.3", "10.0.0.1", 80, 1000)
+    request = ("10.0.0.1", "10.0.0.2", 1000, 80)
+    answer = ("10.0.0.3", "10.0.0.1", 80, 1000)
     steps = ("p1", tcp(*request, 2), "CONFIRMED"), ("p2", tcp(*answer, 18), "SEEN_REPLY|CONFIRMED")
     for port, frame, status in (*steps, ("p1", tcp(*request, 16), "SEEN_REPLY|ASSURED|CONFIRMED")):
         board.send(port, frame)

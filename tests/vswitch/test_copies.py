@@ -12,7 +12,8 @@ from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named
 from pyovn.schemas import vswitch as db
 from tests.vswitch.board import Board, bridge_operations, icmp, make_board, parse_rule, tcp, udp
 
-A, B = "10.0.0.1", "10.0.0.2"
+A = "10.0.0.1"
+B = "10.0.0.2"
 OUT = udp(A, B, 1000, 53)
 FRAMES = [OUT, tcp(A, B, 1000, 80, 2), icmp(A, B, 8), OUT[:12] + b"\x81\0\x20\5" + OUT[12:], udp(A, B, 1000, 53, bytes(300)), OUT]
 BEHIND = ("red", "blue")

@@ -75,7 +75,8 @@ def test_drops_are_counted_by_cause(actions, frame, expected):
 
 
 def test_mac_learning_events_are_counted():
-    board, frame = make_board("p1", "p2"), ethernet(2, 4, 0x88B5, bytes(46))
+    board = make_board("p1", "p2")
+    frame = ethernet(2, 4, 0x88B5, bytes(46))
     board.add("actions=NORMAL")
     with counting("mac_learning", mac_learning_learned=1):
         board.send("p1", frame)
@@ -106,7 +107,8 @@ PMD_COMMANDS = {
 
 @pytest.mark.parametrize(("line", "output"), PMD_COMMANDS.items())
 def test_pmd_commands_print_no_threads_and_need_a_datapath(line, output):
-    board, words = make_board("p1"), f"dpif-netdev/{line}".split()
+    board = make_board("p1")
+    words = f"dpif-netdev/{line}".split()
     assert ask(board, *words) == output
     board.transact(Update(db.OpenvSwitch, EVERY, {"bridges": ()}))
     with pytest.raises(CommandRefused, match="please specify an existing datapath"):

@@ -16,7 +16,8 @@ from tests.packet.frames import FRAMES, UDP, ethernet, ipv4, ipv6
 from tests.vswitch.board import Board, make_board, parse_rule, udp
 from tests.vswitch.test_hostile_peer import HANDLING
 
-FRAME_HEADER, TOTAL_LENGTH = 14, 16
+FRAME_HEADER = 14
+TOTAL_LENGTH = 16
 SECRET = pack(">HHHH", 5000, 80, 8, 0)
 
 
@@ -59,7 +60,8 @@ def handling() -> Board:
 @pytest.mark.parametrize("seed", range(2))
 def test_cached_megaflows_give_the_same_result_as_a_fresh_translation(seed: int) -> None:
     """After any sequence of packets, the cached megaflows must give the same result as a fresh translation."""
-    warm, cold = handling(), handling()
+    warm = handling()
+    cold = handling()
     frames = random.Random(seed).sample(VARIED * 2, 2 * len(VARIED))
     for frame in frames:
         # Reset conntrack, so that connections from earlier packets do not affect the result.
@@ -123,7 +125,8 @@ def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
 
 def ladder() -> list[str]:
     """Flows whose prefixes each differ from one address or port in a different bit, to provoke as many masks as possible."""
-    address, port = 0x0A000001, 80
+    address = 0x0A000001
+    port = 80
     addresses = (str(IPv4Address(address ^ 1 << 31 - bit)) for bit in range(32))
     rules = [f"priority={100 + bit},udp,nw_src={text}/{bit + 1} actions=output:2" for bit, text in enumerate(addresses)]
     for bit in range(16):

@@ -7,7 +7,8 @@ from tests.vswitch.board import make_board
 def test_caches_are_cleared_when_more_flows_were_removed_than_remain(monkeypatch):
     monkeypatch.setattr(caches, "MIN_REMOVED", 2)
     caches.clear_caches()
-    board, cache = make_board("p1"), caches.clearable_dict()
+    board = make_board("p1")
+    cache = caches.clearable_dict()
     board.add(*(f"priority={number},actions=drop" for number in range(1, 5)))
     cache["key"] = "value"
     for _ in range(3):

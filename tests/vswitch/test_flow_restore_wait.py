@@ -23,7 +23,8 @@ def set_wait(board, value):
 
 def restart_with_wait(board):
     set_wait(board, "true")
-    board.switch, board.channels = Switch(Local(board.store.database)), {}
+    board.switch = Switch(Local(board.store.database))
+    board.channels = {}
     board.other_effects = board.settle()
 
 

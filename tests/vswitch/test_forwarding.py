@@ -13,12 +13,18 @@ from tests.ovsdb.reference import need_reference
 from tests.vswitch.board import ethernet, icmp, ipv4, make_board, parse_rule, tcp, udp
 from tests.vswitch.reference import Reference, reference
 
-A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"
-OUT, BACK = udp(A, B, 1000, 53), udp(B, A, 53, 1000)
-SYN, SYN_ACK, ACK = tcp(A, B, 1000, 80, 2), tcp(B, A, 80, 1000, 0x12), tcp(A, B, 1000, 80, 0x10)
+A = "10.0.0.1"
+B = "10.0.0.2"
+C = "192.0.2.9"
+OUT = udp(A, B, 1000, 53)
+BACK = udp(B, A, 53, 1000)
+SYN = tcp(A, B, 1000, 80, 2)
+SYN_ACK = tcp(B, A, 80, 1000, 0x12)
+ACK = tcp(A, B, 1000, 80, 0x10)
 LONG = udp(A, B, 1000, 53, bytes(500))
 TAGGED = OUT[:12] + b"\x81\0\x20\5" + OUT[12:]
-THERE, HITHER = ethernet(2, 4, 0x88CC, bytes(46)), ethernet(4, 2, 0x88CC, bytes(46))
+THERE = ethernet(2, 4, 0x88CC, bytes(46))
+HITHER = ethernet(4, 2, 0x88CC, bytes(46))
 SIX = ethernet(2, 4, 0x86DD, bytes.fromhex("6bc0000000081140") + bytes(15) + b"\1" + bytes(15) + b"\2" + bytes.fromhex("03e8003500080000"))
 
 
@@ -27,8 +33,10 @@ def labelled(frame: bytes, *entries: int) -> bytes:
     return frame[:12] + b"\x88\x47" + b"".join(entry.to_bytes(4, "big") for entry in entries) + frame[14:]
 
 
-LABELLED, TWICE_LABELLED = labelled(OUT, 77 << 12 | 0x140), labelled(OUT, 5 << 12 | 0x30, 77 << 12 | 0x140)
-OLDER, EXPIRING = labelled(OUT, 77 << 12 | 0x13F), labelled(OUT, 77 << 12 | 0x101)
+LABELLED = labelled(OUT, 77 << 12 | 0x140)
+TWICE_LABELLED = labelled(OUT, 5 << 12 | 0x30, 77 << 12 | 0x140)
+OLDER = labelled(OUT, 77 << 12 | 0x13F)
+EXPIRING = labelled(OUT, 77 << 12 | 0x101)
 FULL_TRACKING = """
     ct_state=-trk,ip actions=ct(table=0,zone=5)
     ct_state=+trk+new,ip actions=ct(commit,zone=5),load:1->NXM_NX_REG0[],resubmit(,1)
@@ -64,7 +72,8 @@ TWO_TRANSLATIONS = """in_port=1,ct_state=-trk,ip actions=ct(table=1,zone=7,nat)
 """
 """Flows that apply two NAT actions, one after the other, in the same zone."""
 
-TO_SERVER, FROM_ROUTER = "dst=10.0.0.2", "src=10.0.0.254"
+TO_SERVER = "dst=10.0.0.2"
+FROM_ROUTER = "src=10.0.0.254"
 ABOUT_PING = icmp("10.0.0.254", A, 3, 1, bytes(4) + icmp(A, B, 8)[14:])
 ABOUT_UDP = icmp("10.0.0.254", A, 3, 1, bytes(4) + udp(A, B, 1000, 53)[14:])
 

@@ -16,7 +16,9 @@ from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _read_fragmen
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, udp
 from tests.vswitch.conntrack import frames as samples
 
-A, B, VIP = "10.0.0.1", "10.0.0.2", "10.0.0.9"
+A = "10.0.0.1"
+B = "10.0.0.2"
+VIP = "10.0.0.9"
 LONG = udp(A, B, 1000, 53, bytes(range(200)))
 SYN = 2
 STATEFUL = (
@@ -28,16 +30,22 @@ STATEFUL = (
 
 def fragment(frame: bytes, start: int, end: int | None, *, ident: int = 7) -> bytes:
     """The IPv4 fragment with the payload bytes from `start` (a multiple of 8) to `end`. None makes it the last fragment."""
-    part, more = frame[34 + start : None if end is None else 34 + end], 0 if end is None else 0x2000
+    part = frame[34 + start : None if end is None else 34 + end]
+    more = 0 if end is None else 0x2000
     header = bytearray(frame[14:34])
     header[2:4] = (20 + len(part)).to_bytes(2, "big")
     header[4:8] = ident.to_bytes(2, "big") + (more | start // 8).to_bytes(2, "big")
     return frame[:14] + bytes(header) + part
 
 
-FIRST, SECOND, LAST = fragment(LONG, 0, 64), fragment(LONG, 64, 128), fragment(LONG, 128, None)
+FIRST = fragment(LONG, 0, 64)
+SECOND = fragment(LONG, 64, 128)
+LAST = fragment(LONG, 128, None)
 
-HOP_BY_HOP, DESTINATION, FRAGMENT, UDP = 0, 60, 44, 17
+HOP_BY_HOP = 0
+DESTINATION = 60
+FRAGMENT = 44
+UDP = 17
 HOSTS = bytes.fromhex("fc00" + "00" * 13 + "01" + "fc00" + "00" * 13 + "02")
 
 DATAGRAM_6 = pack(">HHHH", 1000, 53, 208, checksum(HOSTS, UDP + 208 + 1000 + 53 + 208)) + bytes(200)
@@ -117,8 +125,11 @@ def test_overlapping_fragments_drop_the_datagram(wrong: bytes) -> None:
     assert count(board) == 0
 
 
-MORE, FINAL = True, False
-ONE, TWO, THREE = (0, 64, MORE), (64, 128, MORE), (128, 208, FINAL)
+MORE = True
+FINAL = False
+ONE = (0, 64, MORE)
+TWO = (64, 128, MORE)
+THREE = (128, 208, FINAL)
 MALFORMED = {
     "empty": ([ONE, (64, 64, MORE), TWO, THREE], {6}),
     "empty and last": ([ONE, (208, 208, FINAL), TWO, THREE], {6}),
@@ -149,7 +160,8 @@ def any_fragment(family: int, start: int, end: int, more: bool, *, ident: int = 
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("case", MALFORMED)
 def test_malformed_fragments_are_treated_as_in_linux(case: str, family: int) -> None:
-    board, (parts, delivered) = stateful(), MALFORMED[case]
+    board = stateful()
+    parts, delivered = MALFORMED[case]
     sent = [frame for part in parts for port, frame in board.send("p1", any_fragment(family, *part))]
     assert (whole(sent) if sent else None) == (
         whole([any_fragment(family, *part) for part in (ONE, TWO, THREE)]) if family in delivered else None

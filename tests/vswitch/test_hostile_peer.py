@@ -23,7 +23,8 @@ from tests.vswitch.board import Board, make_board, parse_rule
 
 def session(version: int) -> tuple[Board, Connection]:
     """A switch, and an OpenFlow connection to it as its management socket would create."""
-    board, connection = make_board("p1", "p2"), Connection.accepted((version,))
+    board = make_board("p1", "p2")
+    connection = Connection.accepted((version,))
     connection.receive(None, Opened("peer"), 0.0)
     connection.receive(None, pack(">BBHI", version, 0, 8, 1), 0.0)
     board.switch.attach("br0", connection.channel)

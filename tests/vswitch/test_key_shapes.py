@@ -39,10 +39,14 @@ def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():
     chance = random.Random(1)
     for _ in range(200):
         port, source, target_port, remote = (chance.randrange(1, 1 << 16) for _ in range(4))
-        transport, flag = chance.choice((Key.TCP, Key.UDP)), chance.choice((Tunnel.OAM, Tunnel.CSUM))
+        transport = chance.choice((Key.TCP, Key.UDP))
+        flag = chance.choice((Tunnel.OAM, Tunnel.CSUM))
         key = key_of(port=port, source=source, target_port=target_port, transport=transport, tunnel=tunnel_of(remote, flag))
         found = ParsedKey(key, 1)
-        flow, in_port, recirc_id, tunnel = found.flow, found.in_port, found.recirc_id, found.tunnel
+        flow = found.flow
+        in_port = found.in_port
+        recirc_id = found.recirc_id
+        tunnel = found.tunnel
         assert (in_port, recirc_id, flow[slot.NW_SRC], flow[slot.TP_DST], flow[slot.ETH_TYPE]) == (port, 7, source, target_port, 0x800)
         assert (tunnel.remote, tunnel.oam) == (remote, flag == Tunnel.OAM)
 

@@ -18,7 +18,8 @@ from tests.vswitch.fabric import Fabric, Mixed
 from tests.vswitch.reference import reference
 
 FAST = {"lacp-time": "fast"}
-OURS, THEIRS = ("a1", "a2", "a3"), ("b1", "b2", "b3")
+OURS = ("a1", "a2", "a3")
+THEIRS = ("b1", "b2", "b3")
 BROADCAST = ethernet(2, 0xFFFFFFFFFFFF, 0x88B5, bytes(46))
 
 
@@ -204,7 +205,8 @@ def test_lacp_negotiates_with_open_vswitch(theirs, far):
             return [line.removeprefix(f"  {who}") for line in shown.splitlines() if line.startswith(f"  {who}")]
 
         def know_each_other():
-            near, there = fabric.ask("lacp/show"), theirs.appctl("lacp/show")
+            near = fabric.ask("lacp/show")
+            there = theirs.appctl("lacp/show")
             return (ends(near, "actor"), ends(near, "partner")) == (ends(there, "partner"), ends(there, "actor"))
 
         mixed.until(lambda: is_enabled(1, 2) and know_each_other(), 60)

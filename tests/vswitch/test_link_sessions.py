@@ -55,7 +55,9 @@ def test_timeouts_wait_until_all_frames_before_their_deadline_were_heard():
 
 
 def test_sessions_resume_from_an_old_copy_and_still_time_out():
-    one, other, copy = end(1), end(2), end(1)
+    one = end(1)
+    other = end(2)
+    copy = end(1)
     run(one, other, 0, 5)
     for state in pickle.loads(pickle.dumps([*one.bfd.values(), *one.lacp.values()])):
         assert copy.is_current(state)
@@ -89,7 +91,8 @@ def test_channel_passes_long_messages_and_descriptors_without_blocking():
 
 
 def test_session_at_rest_builds_and_parses_no_frames_but_follows_new_settings(monkeypatch):
-    one, other = end(1), end(2)
+    one = end(1)
+    other = end(2)
     run(one, other, 0, 5)
     with monkeypatch.context() as patch:
         patch.setattr(bfd, "build", None)

@@ -40,7 +40,8 @@ def random_match(random: Random) -> str:
         random.choice((0, 1, 1, 2)),
     )  # fmt: skip
     if random.random() < 0.6:
-        family, has_port = random.choice((4, 6)), random.random() < 0.3
+        family = random.choice((4, 6))
+        has_port = random.random() < 0.3
         terms.append(("udp" if family == 4 else "udp6") if has_port else ("ip" if family == 4 else "ipv6"))
         terms += [f"udp_{random.choice(('src', 'dst'))}={random.choice(L4_PORTS)}"] * has_port
         for end in random.sample(("src", "dst"), random.choice((0, 1, 1, 2))):
@@ -65,7 +66,9 @@ def random_actions(random: Random, table: int, match: str) -> str:
 
 def random_flow(random: Random) -> FlowMod:
     """A random flow. Priorities are almost always distinct, except within a conjunction, because ties have no defined winner."""
-    table, match, kind = random.randint(0, LAST_TABLE), random_match(random), random.random()
+    table = random.randint(0, LAST_TABLE)
+    match = random_match(random)
+    kind = random.random()
     if kind < 0.15:
         return parse_rule(f"table={table},priority=40000,{match} actions=conjunction(1,{random.randint(1, 2)}/2)")
     return parse_rule(f"table={table},priority={random.randrange(4, 65000)},{match} actions={random_actions(random, table, match)}")
@@ -73,7 +76,8 @@ def random_flow(random: Random) -> FlowMod:
 
 def near_a_boundary(random: Random, family: int) -> str:
     """An address that the flows use, possibly with one bit flipped near the end of one of their prefixes."""
-    address, width = ip_address(random.choice(ADDRESSES[family])), 32 if family == 4 else 128
+    address = ip_address(random.choice(ADDRESSES[family]))
+    width = 32 if family == 4 else 128
     bit = min(width - 1, max(0, width - random.choice(LENGTHS[family]) + random.randint(-1, 1)))
     return str(type(address)(int(address) ^ (random.random() < 0.6) << bit))
 
@@ -102,7 +106,8 @@ def two_bridges(random: Random) -> Board:
 def check_megaflows(board: Board, random: Random) -> None:
     ofproto = board.switch.ofproto
     for megaflow in list(ofproto.changes.every):
-        matched, flow = dict(megaflow.mask), megaflow.key.copy()
+        matched = dict(megaflow.mask)
+        flow = megaflow.key.copy()
         for at in VARIED:
             family = {slot.NW_SRC: 4, slot.NW_DST: 4, slot.IPV6_SRC: 6, slot.IPV6_DST: 6}.get(at)
             other = int(ip_address(near_a_boundary(random, family))) if family else random.choice((4, 5, 53, 80))
@@ -149,7 +154,8 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
             board.switch.tick(board.now)
             while board.switch.agent.is_behind:
                 board.switch.tick(board.now)
-            frame, port = random_frame(random), random.choice(PORTS)
+            frame = random_frame(random)
+            port = random.choice(PORTS)
             sent = board.send(port, frame)
             if random.random() < 0.3:
                 board.settle()
@@ -164,7 +170,8 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_new_flows_apply_to_registers_that_change_several_times_along_a_path(seed):
     random = Random(seed)
-    board, tables = make_board("p1", "p2", "p3"), range(1, 9)
+    board = make_board("p1", "p2", "p3")
+    tables = range(1, 9)
     board.add("priority=1 actions=load:1->metadata,resubmit(,1)", "table=9 actions=2")
 
     def register():

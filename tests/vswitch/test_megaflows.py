@@ -134,7 +134,9 @@ def test_tracing_a_dumped_megaflow_restores_the_tunnel_key_set_before_recirculat
 
 
 def test_corrupted_dump_line_is_either_traced_or_refused(board: Board) -> None:
-    chance, lines, traced = Random(1), ask(board, "dpctl/dump-flows", "-m"), 0
+    chance = Random(1)
+    lines = ask(board, "dpctl/dump-flows", "-m")
+    traced = 0
     endings = (",ipv4(proto=1),tcp(src=999)", ",eth_type(0x86dd),ipv6(proto=58),udp(dst=999)", ",tunnel(geneve({class=1,type=1,len=0}))")
     for _ in range(300):
         words = re.split(r"(\w+)", chance.choice(lines).partition(", packets")[0] + chance.choice(endings))

@@ -15,7 +15,9 @@ from pyovn.vswitch.datapath.module.meters import Meters
 from pyovn.vswitch.datapath.module.uapi import BandAttr, MeterAttr
 from pyovn.vswitch.model.meters import admits, make
 
-PKTPS, KBPS, BURST = MeterFlag.PKTPS, MeterFlag.KBPS, MeterFlag.BURST
+PKTPS = MeterFlag.PKTPS
+KBPS = MeterFlag.KBPS
+BURST = MeterFlag.BURST
 CASES = [
     # Each case: flags, bands, packet size, packets per second, duration in seconds, and the number of packets that pass.
     (PKTPS, (Band(10),), 100, 100, 1, 20),

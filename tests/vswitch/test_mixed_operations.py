@@ -30,7 +30,10 @@ class BusySwitch:
     """A switch with `size` megaflows on a tenth as many paths. `most` is the largest number of lines that one iteration has run."""
 
     def __init__(self, size, random):
-        self.size, self.random, self.paths, self.most = size, random, range(1, size // 10 + 1), 0
+        self.size = size
+        self.random = random
+        self.paths = range(1, size // 10 + 1)
+        self.most = 0
         self.board = make_board("p1", "p2", "p3")
         self.board.transact(Update(db.OpenvSwitch, EVERY, {"other_config": {"max-idle": "100000"}}))
         self.board.steps_per_share(20)
@@ -45,7 +48,8 @@ class BusySwitch:
         self.board.ask(*(of.BundleAdd(1, parse_rule(rule)) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
 
     def command(self, name, *words):
-        output, ended = ANSWERS[name](self.switch, list(words), self.board.now), []
+        output = ANSWERS[name](self.switch, list(words), self.board.now)
+        ended = []
         while not any(ended):
             self.measure(lambda: ended.append(self.switch.ofproto.budget.run(output)))
 
@@ -118,7 +122,8 @@ OPERATIONS = (
 
 
 def longest_iterations(size, seed):
-    random, longest = Random(seed), Counter()
+    random = Random(seed)
+    longest = Counter()
     busy = BusySwitch(size, random)
     for operation in (*random.sample(OPERATIONS, len(OPERATIONS)), BusySwitch.delete_bridge):
         busy.fill()
@@ -131,5 +136,6 @@ def longest_iterations(size, seed):
 
 def test_longest_iteration_does_not_grow_with_the_switch(monkeypatch):
     monkeypatch.setattr(overlap, "MAX_INDEXED", 5)
-    small, large = longest_iterations(2 * FEW_MEGAFLOWS, seed=0), longest_iterations(6 * FEW_MEGAFLOWS, seed=0)
+    small = longest_iterations(2 * FEW_MEGAFLOWS, seed=0)
+    large = longest_iterations(6 * FEW_MEGAFLOWS, seed=0)
     assert {name: (small[name], lines) for name, lines in large.items() if lines > 1.5 * small[name]} == {}

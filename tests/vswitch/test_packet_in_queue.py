@@ -8,7 +8,8 @@ from pyovn.openflow import message as of
 from pyovn.vswitch.sessions.session import MAX_PACKET_INS
 from tests.vswitch.board import make_board, udp
 
-FLOOD, QUIET = udp("10.0.0.1", "10.0.0.2", 1, 9), udp("10.0.0.3", "10.0.0.4", 1, 53)
+FLOOD = udp("10.0.0.1", "10.0.0.2", 1, 9)
+QUIET = udp("10.0.0.3", "10.0.0.4", 1, 53)
 
 
 @pytest.fixture

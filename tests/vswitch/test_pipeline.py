@@ -164,6 +164,7 @@ def test_all_bridges_flush_the_mac_addresses_of_a_deleted_port(board: Board) -> 
 
 def test_gso_frame_is_segmented_with_its_mpls_label(board: Board) -> None:
     board.add("actions=encap(mpls),encap(ethernet),2")
-    frame, offload = udp("10.0.0.1", "10.0.0.2", 1, 2, bytes(2500)), Offload(34, 6, UDP_SEGMENTS, 1000)
+    frame = udp("10.0.0.1", "10.0.0.2", 1, 2, bytes(2500))
+    offload = Offload(34, 6, UDP_SEGMENTS, 1000)
     board.switch.receive("p1", OffloadedFrame(frame, offload), 0.0)
     assert [effect.frame[18:] for effect in board.switch.take()] == whole_frames(frame, offload)

@@ -159,7 +159,8 @@ UNRELATED = [
 @pytest.mark.parametrize("flow", UNRELATED)
 def test_adding_an_unrelated_flow_retranslates_no_megaflow(flow):
     board = board_with_megaflows(100)
-    before, translations = megaflows(board), TRANSLATIONS.count
+    before = megaflows(board)
+    translations = TRANSLATIONS.count
     board.add(flow)
     assert megaflows(board) == before and TRANSLATIONS.count == translations
 
@@ -174,7 +175,8 @@ def test_flow_change_updates_all_affected_megaflows_in_place_without_upcalls():
 
 def test_barrier_reply_waits_for_revalidation_only_in_the_session_that_changed_flows():
     board = board_with_megaflows(500)
-    channel, other = board.channel(), board.switch.open_channel("br0")
+    channel = board.channel()
+    other = board.switch.open_channel("br0")
     board.settle()
     channel.send(parse_rule("table=1,priority=40000,metadata=7 actions=drop"))
     channel.send(of.BarrierRequest())
@@ -299,7 +301,8 @@ def test_megaflows_of_a_learn_action_respect_its_flow_limit():
 
 def test_many_expiring_flows_cause_only_a_few_revalidator_rounds(monkeypatch):
     board = board_with_megaflows(2 * FEW_MEGAFLOWS)
-    datapath, dumps = board.switch.ofproto.datapath, []
+    datapath = board.switch.ofproto.datapath
+    dumps = []
     monkeypatch.setattr(datapath, "dump", lambda now: dumps.append(now) or iter(()))
     for step in range(400):
         board.now = step / 100
@@ -331,11 +334,13 @@ def is_affected_once_indexed(changed, megaflow):
 
 @pytest.mark.parametrize("seed", range(5))
 def test_index_of_changed_flows_agrees_with_checking_each_flow(seed):
-    random, board = Random(seed), make_board("p1", "p2")
+    random = Random(seed)
+    board = make_board("p1", "p2")
     board.add("udp actions=load:1->reg14,move:udp_src[0..1]->reg0[0..1],move:ip_dst->reg1,resubmit(,1)", "table=1 actions=2")
     board.send("p1", FRAME)
     (megaflow,) = megaflows(board)
-    table, outcomes = megaflow.partitions[-1].table, set()
+    table = megaflow.partitions[-1].table
+    outcomes = set()
     choices = (
         ("reg14=1", "reg14=2", "reg14=3"),
         ("udp_src=1", "udp_src=2", "udp_src=5"),
@@ -370,9 +375,12 @@ def commit_filters(board, count):
 
 
 def test_changed_flows_are_indexed_once_for_all_routes(monkeypatch):
-    board, indexed, by_selectivity = board_with_routes(50), [], overlap._by_selectivity
+    board = board_with_routes(50)
+    indexed = []
+    by_selectivity = overlap._by_selectivity
     monkeypatch.setattr(overlap, "_by_selectivity", lambda match: indexed.append(match) or by_selectivity(match))
-    before, translations = megaflows(board), TRANSLATIONS.count
+    before = megaflows(board)
+    translations = TRANSLATIONS.count
     commit_filters(board, 500)
     assert len(indexed) == 500 and set(megaflows(board)) == set(before)
     assert TRANSLATIONS.count == translations

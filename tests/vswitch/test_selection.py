@@ -18,7 +18,8 @@ def test_path_selection_follows_the_weights_and_removing_a_path_moves_only_its_c
         return [max(range(paths), key=lambda path: score(number, path, weights[path])) for number in range(2000)]
 
     last = len(weights) - 1
-    before, after = chosen(last + 1), chosen(last)
+    before = chosen(last + 1)
+    after = chosen(last)
     assert [before.count(path) / 2000 for path in range(last + 1)] == pytest.approx([each / sum(weights) for each in weights], abs=0.03)
     assert all(old in (new, last) for old, new in zip(before, after))
 

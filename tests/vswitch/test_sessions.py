@@ -19,7 +19,9 @@ from pyovn.vswitch.effects import Transmit
 from tests.vswitch.board import Board, make_board, parse_rule, tcp, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
-ADDED, MODIFIED, DELETED = of.FlowEvent.ADDED, of.FlowEvent.MODIFIED, of.FlowEvent.DELETED
+ADDED = of.FlowEvent.ADDED
+MODIFIED = of.FlowEvent.MODIFIED
+DELETED = of.FlowEvent.DELETED
 
 
 @pytest.fixture

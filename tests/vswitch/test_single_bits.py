@@ -23,8 +23,10 @@ from pyovn.vswitch.xlate.translate import translate
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, icmp, make_board, tcp
 
-LAST_TABLE, RULES = 3, 16
-SEEDS, BITS = 4, 60
+LAST_TABLE = 3
+RULES = 16
+SEEDS = 4
+BITS = 60
 LONGEST = 100
 """Bits are flipped only within this many leading bytes of a frame."""
 
@@ -89,7 +91,8 @@ def random_actions(random: Random, table: int, packet: Match) -> tuple[Action, .
 
 def random_board(random: Random, flow: PacketFields) -> Board:
     """A switch with random flows that match on this packet's fields."""
-    board, packet = make_board("p1", "p2", "p3"), from_slots(is_of(flow))
+    board = make_board("p1", "p2", "p3")
+    packet = from_slots(is_of(flow))
     board.ask(*GROUPS)
     for number in range(RULES):
         table = number % (LAST_TABLE + 1)
@@ -126,7 +129,8 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
     """Flip single bits of the packet. Check that each variant that still matches the packet's megaflow translates to the same result,
     and return how many matched.
     """
-    flow, count = arriving(point, frame, carried), 0
+    flow = arriving(point, frame, carried)
+    count = 0
     megaflow, _ = translate(ofproto, point, flow)
     read = megaflow.mask
     for other_frame, other_carried in neighbors(random, frame, carried):
@@ -141,7 +145,8 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
 @pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_flipping_a_wildcarded_bit_never_changes_the_translation_of_a_packet(seed: int) -> None:
-    random, count = Random(seed), 0
+    random = Random(seed)
+    count = 0
     for frame in random.sample(LONG_ENOUGH, 12):
         carried = [random.getrandbits(992) & width if random.random() < 0.5 else 0 for width in WIDTHS]
         flow = Packet(frame).flow

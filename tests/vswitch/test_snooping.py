@@ -12,8 +12,12 @@ from tests.vswitch.board import make_board
 from tests.vswitch.reference import reference
 from tests.vswitch.test_commands import ask
 
-GROUP, GROUP6 = "239.1.1.1", "ff05::1:3"
-TO_INCLUDE, TO_EXCLUDE, ALLOW, BLOCK = 3, 4, 5, 6
+GROUP = "239.1.1.1"
+GROUP6 = "ff05::1:3"
+TO_INCLUDE = 3
+TO_EXCLUDE = 4
+ALLOW = 5
+BLOCK = 6
 
 
 def number(address):
@@ -77,7 +81,8 @@ def receivers(board, port, frame):
 @pytest.mark.parametrize("group", [GROUP, GROUP6])
 @pytest.mark.parametrize("messages", [(join, leave), (lambda group: record(group, TO_EXCLUDE), lambda group: record(group, TO_INCLUDE))])
 def test_group_reaches_its_listeners_and_the_routers(group, messages):
-    board, (joining, leaving) = snooping_board(), messages
+    board = snooping_board()
+    joining, leaving = messages
     assert receivers(board, "p1", data(group)) == "p2 p3 p4"
     assert receivers(board, "p2", joining(group)) == ""
     assert receivers(board, "p1", data(group)) == "p2"
@@ -199,11 +204,13 @@ def test_random_messages_reach_the_same_ports_as_in_open_vswitch(peer, seed):
     """The two differences that the manual lists cannot occur: the router's port joins nothing, and where groups are left, unregistered
     ones are not flooded.
     """
-    random, is_strict = Random(seed), "true" if seed % 2 else "false"
+    random = Random(seed)
+    is_strict = "true" if seed % 2 else "false"
     reports = [join, lambda group: record(group, TO_EXCLUDE)] + [leave, lambda group: record(group, TO_INCLUDE)] * (seed % 2)
     arrivals = []
     for _ in range(30):
-        port, group = random.randint(1, 3), random.choice((GROUP, GROUP6, "239.1.1.2", "239.1.1.3"))
+        port = random.randint(1, 3)
+        group = random.choice((GROUP, GROUP6, "239.1.1.2", "239.1.1.3"))
         arrivals.append((port, data(group) if port == 3 or random.random() < 0.5 else random.choice(reports)(group)))
     arrivals.insert(15, (3, query()))
     setting = f"other_config:mcast-snooping-disable-flood-unregistered={is_strict}"

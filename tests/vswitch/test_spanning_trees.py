@@ -194,7 +194,8 @@ def test_disabling_stp_or_rstp_unblocks_the_ports_and_clears_the_status_columns(
     del fabric.cables["cb"], fabric.cables["bc"]
     fabric.board.transact(Update(db.Bridge, EVERY, {f"{protocol}_enable": False}))
     assert blocked(fabric) == [] and fabric.board.switch.applied.links_at == NEVER
-    bridge, port = fabric.row(db.Bridge, "A"), fabric.row(db.Port, "ab")
+    bridge = fabric.row(db.Bridge, "A")
+    port = fabric.row(db.Port, "ab")
     assert not any((bridge.status, bridge.rstp_status, port.status, port.statistics, port.rstp_status, port.rstp_statistics))
     with pytest.raises(CommandRefused, match=r"[nN]o such \w+ object"):
         fabric.ask(f"{protocol}/show", "A")

@@ -174,7 +174,8 @@ def random_command(random):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_bundle_gives_the_same_tables_as_its_commands_sent_one_by_one(board, seed):
-    random, other = Random(seed), make_board("a", "b", "c")
+    random = Random(seed)
+    other = make_board("a", "b", "c")
     other.add(*flows("output:2"))
     for _ in range(3):
         commands = [random_command(random) for _ in range(25)]
@@ -193,7 +194,8 @@ def cur_cfg(board):
 
 
 def test_many_devices_are_opened_and_closed_a_few_at_a_time():
-    board, names = make_board(), [f"p{number:03}" for number in range(150)]
+    board = make_board()
+    names = [f"p{number:03}" for number in range(150)]
     board.store.transact(bridge_operations("br1", [(name, "system", {}) for name in names]))
     effects = []
     for _ in turns(board):
@@ -212,8 +214,10 @@ def test_many_devices_are_opened_and_closed_a_few_at_a_time():
 
 
 def test_large_bond_starts_with_the_member_in_bond_active_slave():
-    board, names = make_board(), "vwxyz"
-    members, last = tuple(map(Named, names)), f"02:00:00:00:00:{ord('z'):02x}"
+    board = make_board()
+    names = "vwxyz"
+    members = tuple(map(Named, names))
+    last = f"02:00:00:00:00:{ord('z'):02x}"
     bond = Insert(db.Port, {"name": "bond", "interfaces": members, "bond_active_slave": last}, "p")
     rows = (Insert(db.Interface, {"name": name}, name) for name in names)
     board.transact(*rows, bond, Mutate(db.Bridge, EVERY, [Mutation("ports", "insert", (Named("p"),))]))

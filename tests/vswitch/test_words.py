@@ -78,7 +78,8 @@ def varied_board(random, flow):
 @pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
-    random, fitted = Random(seed), []
+    random = Random(seed)
+    fitted = []
     for frame in random.sample(single_bits.LONG_ENOUGH, 10):
         carried = [random.getrandbits(128) & width if random.random() < 0.5 else 0 for width in WIDTHS]
         carried[slot.TUN_METADATA0] = random.getrandbits(32)
@@ -98,7 +99,8 @@ def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
 def test_index_follows_a_history_of_flow_changes(seed):
     random = Random(seed)
     board = histories.two_bridges(random)
-    ofproto, added = board.switch.ofproto, []
+    ofproto = board.switch.ofproto
+    added = []
     ofproto.uses_words = True
     for _ in range(120):
         if added and random.random() < 0.4:
@@ -140,9 +142,11 @@ def test_fields_that_a_clone_has_overwritten_are_matched_again_after_it(scope, a
 
 def test_all_traffic_of_an_ovn_network_fits_into_words():
     net = load("hosts = 2")
-    web, store = net.switch("web", "10.0.0.0/24"), net.switch("store", "10.0.1.0/24")
+    web = net.switch("web", "10.0.0.0/24")
+    store = net.switch("store", "10.0.1.0/24")
     net.router("r1", web, store)
-    client, server = net.vm("client", web, host="node1"), net.vm("server", store, host="node2")
+    client = net.vm("client", web, host="node1")
+    server = net.vm("server", store, host="node2")
     net.acl(store, "icmp4", "allow-related")
     assert client.ping(server).received == 1
     fitted = []
@@ -155,10 +159,12 @@ def test_all_traffic_of_an_ovn_network_fits_into_words():
 @pytest.mark.parametrize("seed", SEEDS)
 def test_damaged_upcalls_raise_only_ordinary_exceptions(seed):
     """The datapath logs an exception, and goes on with the next upcall."""
-    random, served = Random(seed), 0
+    random = Random(seed)
+    served = 0
     board = make_board("p1", "p2")
     board.add("ip actions=dec_ttl,mod_vlan_vid:5,ct(commit,zone=1),NORMAL")
-    ofproto, kernel = board.switch.ofproto, Kernel(lambda port: 1, lambda meter: 1, lambda zone, flow: None, 0)
+    ofproto = board.switch.ofproto
+    kernel = Kernel(lambda port: 1, lambda meter: 1, lambda zone, flow: None, 0)
     ofproto.uses_words = True
     for _ in range(300):
         key = key_of(tags=random.choice(((), (0x1005,), (0x1005, 0x1006))))

@@ -23,9 +23,13 @@ class Lan:
 
     def __init__(self, bridges, cables):
         """`bridges` lists (class, settings) pairs. `cables` lists (bridge, bridge, path cost, delay) tuples."""
-        self.now, self.cables, self.down = 0.0, cables, set()
+        self.now = 0.0
+        self.cables = cables
+        self.down = set()
         self.trees = [kind(settings, -number / len(bridges)) for number, (kind, settings) in enumerate(bridges)]
-        self._frames, self._order, self._states = [], count(), {}
+        self._frames = []
+        self._order = count()
+        self._states = {}
         self.configure(range(len(bridges)))
 
     def configure(self, bridges):
@@ -45,7 +49,8 @@ class Lan:
         self.configure(self.cables[cable][:2])
 
     def run(self, seconds):
-        until, due = self.now + seconds, [tree.due() for tree in self.trees]
+        until = self.now + seconds
+        due = [tree.due() for tree in self.trees]
         while (at := min(*due, self._frames[0][0] if self._frames else until + 1)) <= until:
             self.now = max(self.now, at)
             if at in due:
@@ -62,7 +67,8 @@ class Lan:
     def _follow(self, number):
         for effect in self.trees[number].take():
             if isinstance(effect, Send) and (at := int(effect.port[:-1])) not in self.down:
-                far, cable = effect.port.endswith("a"), self.cables[at]
+                far = effect.port.endswith("a")
+                cable = self.cables[at]
                 heappush(self._frames, (self.now + cable[3], next(self._order), cable[far], f"{at}{'ab'[far]}", bpdu.build(effect.bpdu, 2)))
         if self._states.get(number) != (states := [port.state for port in self.trees[number].ports.values()]):
             self._states[number] = states
@@ -79,7 +85,8 @@ class Lan:
 
     def parts(self, cables):
         """Return each bridge's connected component (as its lowest bridge number), and whether these cables form a loop."""
-        part, has_loop = list(range(len(self.trees))), False
+        part = list(range(len(self.trees)))
+        has_loop = False
         for at in cables:
             low, high = sorted(part[end] for end in self.cables[at][:2])
             has_loop |= low == high

@@ -63,7 +63,8 @@ class World:
 
     def macs(self):
         """The (last MAC octet, logical switch, host address) of each Ucast_Macs_Remote row."""
-        switches, locators = self.rows(vtep.LogicalSwitch), self.rows(vtep.PhysicalLocator)
+        switches = self.rows(vtep.LogicalSwitch)
+        locators = self.rows(vtep.PhysicalLocator)
         found = self.rows(vtep.UcastMacsRemote).values()
         return sorted((row.MAC[-2:], switches[row.logical_switch].name, locators[row.locator].dst_ip) for row in found)
 

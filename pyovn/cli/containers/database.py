@@ -84,7 +84,8 @@ def without_port(table: str, port: list[str]) -> Json:
 
 def wait_for_row(table: str, name: str, condition: list[Any], timeout_s: int) -> Json:
     """The operation that waits until the row of this name meets a condition."""
-    where, rows = [named(name), condition], [{"name": name}]
+    where = [named(name), condition]
+    rows = [{"name": name}]
     return ops.wait(table, where, ["name"], rows, 1000 * timeout_s)
 
 

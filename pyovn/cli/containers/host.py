@@ -9,7 +9,9 @@ from pyovn.packet.address import format_mac, parse_mac
 
 MAX_NAME_BYTES = 15
 """The longest name that Linux allows for a network device."""
-MIN_MTU, ETHERNET_MTU, MAX_MTU = 68, 1500, 65535
+MIN_MTU = 68
+ETHERNET_MTU = 1500
+MAX_MTU = 65535
 MIN_IPV6_MTU = 1280
 EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
 """The destination of a default route, by IP version."""

@@ -135,8 +135,10 @@ def disabled_gateways(database: Database, switch: Switch) -> set[str]:
 
 
 def _subnets(config: Mapping[str, str]) -> Iterator[IPv4Network | IPv6Network]:
-    subnet, prefix = config.get("subnet", ""), config.get("ipv6_prefix", "")
-    ipv4, ipv6 = _interface(subnet), _interface(prefix if "/" in prefix else f"{prefix}/{IPV6_PREFIX_BITS}")
+    subnet = config.get("subnet", "")
+    prefix = config.get("ipv6_prefix", "")
+    ipv4 = _interface(subnet)
+    ipv6 = _interface(prefix if "/" in prefix else f"{prefix}/{IPV6_PREFIX_BITS}")
     if ipv4 and ipv4.version == 4 and ipv4.network.num_addresses > 1:
         yield ipv4.network
     if ipv6 and ipv6.version == 6 and ipv6.network.prefixlen == IPV6_PREFIX_BITS:

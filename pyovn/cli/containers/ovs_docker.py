@@ -50,7 +50,8 @@ class Docker:
         self._namespace_of = namespace_of
 
     def _vsctl(self, *words: str) -> str:
-        out, err = StringIO(), StringIO()
+        out = StringIO()
+        err = StringIO()
         if vsctl.run([f"--timeout={TIMEOUT_S}", *words], self._env, out=out, err=err, connect=self._host.connect):
             raise CommandError(err.getvalue().strip())
         return out.getvalue()
@@ -69,13 +70,16 @@ class Docker:
 
     def add_port(self, bridge: str, interface: str, container: str, options: Options) -> None:
         """Add an interface to a container. If that fails, the interface and its port are removed again."""
-        address, gateway = _option(options, "ipaddress", ip_interface), _option(options, "gateway", ip_address)
-        mtu, mac = _option(options, "mtu", _mtu) or ETHERNET_MTU, _option(options, "macaddress", device_mac) or ""
+        address = _option(options, "ipaddress", ip_interface)
+        gateway = _option(options, "gateway", ip_address)
+        mtu = _option(options, "mtu", _mtu) or ETHERNET_MTU
+        mac = _option(options, "macaddress", device_mac) or ""
         if not is_device_name(interface):
             raise CommandError(f"{interface!r} is not a valid interface name")
         if self._ports(container, interface):
             raise CommandError(f"container {container} has a port for {interface} already")
-        file, port = self._namespace_of(container), f"{digest(container, interface)}_l"
+        file = self._namespace_of(container)
+        port = f"{digest(container, interface)}_l"
         inside = self._host.namespace(file)
         if inside.link(interface):
             raise CommandError(f"container {container} has an interface {interface} already")

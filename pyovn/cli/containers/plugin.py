@@ -71,16 +71,21 @@ class Plugin:
     def add(self) -> Json:
         """Attach a container, and return once its flows are installed. On failure, the attachment is removed as far as possible."""
         request = self._request
-        attachment, wishes, _, container = request.attachment, request.wishes, request.previous, self._container()
+        attachment = request.attachment
+        wishes = request.wishes
+        _ = request.previous
+        container = self._container()
         if container.link(attachment.interface):
             raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
-        wiring, here = self._wiring(), self._host.namespace()
+        wiring = self._wiring()
+        here = self._host.namespace()
         bridge.check_joined(wiring.chassis)
         # After a host crash, the runtime can add a container again without a DEL, so remove the remains of its earlier attachment.
         wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
-        mtu, routes = mtu_for(here, wiring.chassis, switch, wishes.mtu), routes_for(switch, wishes.routes)
+        mtu = mtu_for(here, wiring.chassis, switch, wishes.mtu)
+        routes = routes_for(switch, wishes.routes)
         wiring.check_wishes(attachment, switch, wishes)
         self._restart_clock()
         gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
@@ -106,11 +111,14 @@ class Plugin:
         """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid. If one removal
         fails, the others are still tried. Without a list, only the attachments of containers that no longer exist are removed.
         """
-        valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
+        valid = self._request.valid_attachments
+        network = self._request.network
+        wiring = self._wiring()
         if valid is None:
             wiring.reclaim()
             return
-        present, failures = bridge.attachments(self._local, network), []
+        present = bridge.attachments(self._local, network)
+        failures = []
         try:
             present |= northbound.attachments(self._northbound, network, wiring.chassis.name)
         except CniError as error:
@@ -133,13 +141,15 @@ class Plugin:
             raise CniError(errors.NOT_AS_ADDED, differences)
 
     def _differences(self, attachment: Attachment, result: Json, container: Namespace) -> Iterator[str]:
-        name, device = attachment.interface, attachment.device
+        name = attachment.interface
+        device = attachment.device
         index = next(
             (index for index, entry in enumerate(result["interfaces"]) if entry.get("name") == name and entry.get("sandbox")), None
         )
         if index is None:
             raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
-        link, peer = container.link(name), self._host.namespace().link(device)
+        link = container.link(name)
+        peer = self._host.namespace().link(device)
         if not (link and peer and link.is_up and peer.is_up):
             yield f"{name} or its peer {device} is {'down' if link and peer else 'missing'}"
             return
@@ -164,7 +174,8 @@ class Plugin:
         """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are queried directly."""
         yield from (f"{daemon} {NO_ANSWER}" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
         wiring = self._wiring()
-        port, device = attachment.port(wiring.chassis.name), attachment.device
+        port = attachment.port(wiring.chassis.name)
+        device = attachment.device
         if lacking := {mac, *addresses} - northbound.addresses_of(self._northbound, port):
             yield f"there is no logical port {port} with {' '.join(sorted(lacking))}"
             return
@@ -225,7 +236,9 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
 
 def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
     """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`; returns the exit status."""
-    command, version, status = env.get("CNI_COMMAND", ""), VERSIONS[-1], 0
+    command = env.get("CNI_COMMAND", "")
+    version = VERSIONS[-1]
+    status = 0
     try:
         # Runtimes for versions before 1.0.0 may send nothing with VERSION.
         request = Request(env, {} if command == "VERSION" and not data.strip() else decode(data))
@@ -233,7 +246,8 @@ def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
         answer = {"cniVersion": version, "supportedVersions": VERSIONS} if command == "VERSION" else _carry_out(command, request, host, env)
     except FAILURES as error:
         failure = as_cni_error(error)
-        answer, status = {"cniVersion": version, "code": failure.code, "msg": str(failure)}, 1
+        answer = {"cniVersion": version, "code": failure.code, "msg": str(failure)}
+        status = 1
     out.write(f"{text_of(answer)}\n" if answer else "")
     return status
 

@@ -28,7 +28,8 @@ MAX_BYTES, MAX_DEPTH = 1 << 20, 32
 """The maximum size and nesting depth of a configuration. The largest configuration that runtimes send is for GC, with about 100 bytes
 for each container.
 """
-MAX_LABEL_LENGTH, MAX_DOMAIN_LENGTH = 63, 253
+MAX_LABEL_LENGTH = 63
+MAX_DOMAIN_LENGTH = 253
 
 FIELDS = {
     "switch": "the logical switch (default: the network's name)",
@@ -203,7 +204,8 @@ class Request:
         mac = _field(requested, "mac", str, arguments.get("MAC", ""))
         texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
         addresses = _addresses(texts)
-        dns, domain = _dns(config), _text(config, "domain", "").lower().removesuffix(".")
+        dns = _dns(config)
+        domain = _text(config, "domain", "").lower().removesuffix(".")
         if domain and not _is_domain(domain):
             raise CniError(INVALID_CONFIG, f'"domain" is not a DNS name: {domain!r}')
         name = [part for key in ("K8S_POD_NAMESPACE", "K8S_POD_NAME") if (part := arguments.get(key))]

@@ -70,7 +70,8 @@ def default_routes(gateways: Mapping[int, str]) -> list[Route]:
 
 def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]) -> Json:
     """The previous result, extended by this attachment. The container's interface is the last of `interfaces`."""
-    previous, version = request.previous, request.version
+    previous = request.previous
+    version = request.version
     if version < "1.1.0":
         interfaces = [{key: value for key, value in each.items() if key != "mtu"} for each in interfaces]
     ips = []

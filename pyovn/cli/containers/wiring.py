@@ -67,7 +67,8 @@ class Wiring:
 
     def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: AddParameters, mtu: int) -> Lease:
         """Create the veth pair, logical port and bridge port. Configure the interface in `namespace` (a path; empty for the host's)."""
-        name, inside = attachment.interface, self._host.namespace(namespace)
+        name = attachment.interface
+        inside = self._host.namespace(namespace)
         # Pass the Ethernet address at creation, because udev would replace a random one in the host's namespace.
         self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
         northbound.add_port(self._northbound, attachment, self.chassis.name, wishes)
@@ -85,7 +86,8 @@ class Wiring:
         """Obtain addresses from ovn-northd and claim them. If another port has claimed one of them, retry with a new Ethernet address,
         and so with a new IPv6 address.
         """
-        port, asked = attachment.port(self.chassis.name), wishes
+        port = attachment.port(self.chassis.name)
+        asked = wishes
         owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
         for attempt in range(ATTEMPTS):
             if attempt:
@@ -135,7 +137,8 @@ class Wiring:
 
     def host_addresses(self, switch: Switch) -> dict[int, str]:
         """The host's addresses on a logical switch by IP version; empty unless the host's attachment is complete."""
-        gateway, here = gateway_of(switch.name), self._host.namespace()
+        gateway = gateway_of(switch.name)
+        here = self._host.namespace()
         links = [here.link(gateway.device), here.link(gateway.interface)]
         if not all(link and link.is_up for link in links) or not self._local.rows("Interface", "name", named(gateway.device)):
             return {}

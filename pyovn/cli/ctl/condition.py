@@ -42,12 +42,14 @@ def members(column: Column, value: Any) -> list[Any]:
 def compare(have: list[Any], want: list[Any], operator: str) -> bool:
     """Apply one of OPERATORS: `=`, `<` … compare sizes, then members; those in braces compare sets."""
     if operator.startswith("{"):
-        a, b = set(have), set(want)
+        a = set(have)
+        b = set(want)
         return {
             "{=}": a == b, "{!=}": a != b, "{<}": a < b, "{>}": a > b, "{<=}": a <= b, "{>=}": a >= b, "{in}": a <= b,
             "{not-in}": not a & b,
         }[operator]  # fmt: skip
-    left, right = (len(have), sorted(have)), (len(want), sorted(want))
+    left = (len(have), sorted(have))
+    right = (len(want), sorted(want))
     return {
         "=": left == right, "!=": left != right, "<": left < right, ">": left > right, "<=": left <= right, ">=": left >= right,
     }[operator]  # fmt: skip

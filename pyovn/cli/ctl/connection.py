@@ -66,7 +66,8 @@ def new_connection(db: Rows, target: str) -> Row:
 def southbound(db: Rows, words: list[str]) -> list[Row]:
     """Insert southbound connections. The arguments role=ROLE, read-only and read-write apply to the targets that follow them."""
     connections: list[Row] = []
-    role, read_only = "", False
+    role = ""
+    read_only = False
     for word in words:
         if word in ("read-only", "read-write"):
             read_only = word == "read-only"
@@ -74,6 +75,7 @@ def southbound(db: Rows, words: list[str]) -> list[Row]:
             role = word.removeprefix("role=")
         else:
             connection = new_connection(db, word)
-            connection["role"], connection["read_only"] = role, read_only
+            connection["role"] = role
+            connection["read_only"] = read_only
             connections.append(connection)
     return connections

@@ -58,7 +58,8 @@ def symbol(uuid: str) -> str:
 
 def to_wire(column: Column, value: Any, is_named: Callable[[str], bool]) -> Any:
     """A value as JSON <value>."""
-    key, base = column.type.key, column.type.value
+    key = column.type.key
+    base = column.type.value
     if base is not None:
         return ["map", [[atom_to_wire(k, key, is_named), atom_to_wire(v, base, is_named)] for k, v in value.items()]]
     atoms = [atom_to_wire(atom, key, is_named) for atom in atoms_of(column.type, value)]

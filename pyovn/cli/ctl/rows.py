@@ -384,7 +384,8 @@ class Rows:
             if key not in self._foreseen:
                 self._ask(description, column, function, [hashable, *self.foresee(value)], fetch)
             self._lookups[key] = self._foreseen.pop(key)
-        cached, touched = self._lookups.get(key, []), self._touched.get(table)
+        cached = self._lookups.get(key, [])
+        touched = self._touched.get(table)
         if not touched:
             return list(cached)
         indexes = self._changed.setdefault(table, {})
@@ -398,7 +399,8 @@ class Rows:
         """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are sent only for a
         `name` column, where any string is valid, because those commands have not validated their arguments yet.
         """
-        described, wanted = table.column(column), selected(table, fetch)
+        described = table.column(column)
+        wanted = selected(table, fetch)
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
         answers = self._transact(
             [ops.select(table.name, [[column, function, self._condition(described, value)]], wanted) for value in values]

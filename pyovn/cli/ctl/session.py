@@ -81,8 +81,10 @@ def run(
 ) -> int:
     """Run the program; returns the exit status."""
     session = Session(program, argv, env, err)
-    session.open_switch, session.read_file = open_switch, read_file
-    session.ask_compiler, session.ask_controller = ask_compiler, ask_controller
+    session.open_switch = open_switch
+    session.read_file = read_file
+    session.ask_compiler = ask_compiler
+    session.ask_controller = ask_controller
     try:
         return answer(session, out, connect)
     except CommandError as error:
@@ -161,7 +163,8 @@ def follow(session: Session, db: Rows, goal: int, started_ms: int) -> str:
 
 def target_of(session: Session) -> Target:
     """The server given by the options or the environment."""
-    options, program = session.options, session.program
+    options = session.options
+    program = session.program
     named = options.database
     if named is None:
         named = session.env.get(program.database_variable, "") or program.default_remote(session.env)
@@ -182,12 +185,16 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
     if nothing was committed).
     """
     session.options.outside_text = session.read_file(session.options.outside) if session.options.outside else ""
-    watching, checks, expectations = False, 0, session.read_file(session.options.check) if session.options.check else ""
+    watching = False
+    checks = 0
+    expectations = session.read_file(session.options.check) if session.options.check else ""
     while True:
         db = Rows(session.client, session.schema, session.program.keys)
         db.env, db.tls = session.env, session.options.tls
-        db.open_switch, db.connect = session.open_switch, session.connect
-        db.ask_compiler, db.ask_controller = session.ask_compiler, session.ask_controller
+        db.open_switch = session.open_switch
+        db.connect = session.connect
+        db.ask_compiler = session.ask_compiler
+        db.ask_controller = session.ask_controller
         if session.options.preview and session.program.shown_names:
             db.find_shown = session.program.shown_names(db)
         try:
@@ -224,7 +231,8 @@ def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> For
     """The result of --preview or --check; None without these options. Writes a refusal to stderr, and also the report of --check unless
     --preview is given.
     """
-    options, program = session.options, session.program
+    options = session.options
+    program = session.program
     if program.foresee is None or not (options.preview or options.check):
         return None
     if attempt > MAX_CHECKS:
@@ -258,7 +266,8 @@ def later_arguments(calls: list[Call], running: int, value: Any) -> list[str]:
     """The arguments that later calls of the running command have in the same position as `value`."""
     if running >= len(calls) or value not in calls[running].arguments:
         return []
-    command, place = calls[running].command, calls[running].arguments.index(value)
+    command = calls[running].command
+    place = calls[running].arguments.index(value)
     later = calls[running + 1 : running + MAX_FORESEEN]
     return [call.arguments[place] for call in later if call.command is command and place < len(call.arguments)]
 

@@ -139,7 +139,8 @@ def arguments_of(usage: str) -> list[tuple[str, bool]]:
         depth += word.count("[") - word.count("]")
         if alternative:
             before, missing = arguments.pop()
-            text, alternative = f"{before}|{text}", False
+            text = f"{before}|{text}"
+            alternative = False
         arguments.append((text, missing))
     return arguments
 

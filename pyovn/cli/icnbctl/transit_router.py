@@ -52,7 +52,8 @@ def trp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
     """Add a port with a MAC address and networks to ROUTER."""
     row = router_of(nb, router)
     split = next((at for at, word in enumerate(rest) if "=" in word), len(rest))
-    networks, settings = rest[:split], rest[split:]
+    networks = rest[:split]
+    settings = rest[split:]
     existing = by_name_or_uuid(nb, "Transit_Router_Port", port)
     if not is_mac(mac):
         raise CommandError(f"{port}: invalid mac address {mac}")

@@ -50,7 +50,9 @@ def nfg_add(nb: Rows, group: str, ident: str, mode: str, *functions: str, may_ex
         raise CommandError(f"Unsupported mode provided for network-function-group:{group}, supported values: inline")
     members = sorted({function_of(nb, name).uuid for name in functions})
     if held is not None:
-        held["id"], held["mode"], held["network_function"] = number, mode, members
+        held["id"] = number
+        held["mode"] = mode
+        held["network_function"] = members
         return
     nb.new("Network_Function_Group", name=group, id=number, mode=mode, network_function=members)
 
@@ -73,7 +75,8 @@ def nfg_list(nb: Rows, group: str = "") -> str:
 @family.with_usage("NETWORK-FUNCTION-GROUP NETWORK-FUNCTION")
 def nfg_add_nf(nb: Rows, group: str, function: str, *, may_exist: bool = False) -> None:
     """Add a network function to a group."""
-    row, member = group_of(nb, group), function_of(nb, function)
+    row = group_of(nb, group)
+    member = function_of(nb, function)
     if member.uuid in row["network_function"]:
         if may_exist:
             return
@@ -98,7 +101,8 @@ def nfg_del_nf(nb: Rows, group: str, function: str, *, if_exists: bool = False) 
 @family.with_usage("NETWORK-FUNCTION ID PORT-IN PORT-OUT")
 def nf_add(nb: Rows, function: str, ident: str, port_in: str, port_out: str, *, may_exist: bool = False) -> None:
     """Add a network function: a VM with two ports through which packets are sent."""
-    inport, outport = port_of(nb, port_in), port_of(nb, port_out)
+    inport = port_of(nb, port_in)
+    outport = port_of(nb, port_out)
     number = ident_of(ident, "network-function")
     held = by_name_or_uuid(nb, "Network_Function", function)
     if held is not None:

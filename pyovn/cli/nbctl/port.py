@@ -44,7 +44,8 @@ def lsp_add(nb: Rows, switch: str, port: str, parent: str | None = None, tag: st
     if existing is None:
         made = nb.new("Logical_Switch_Port", name=port)
         if number is not None:
-            made["parent_name"], made["tag_request"] = parent, number
+            made["parent_name"] = parent
+            made["tag_request"] = number
         row.insert("ports", [made.uuid])
         return
     if not may_exist:

@@ -69,7 +69,8 @@ def mirror_of(nb: Rows, name: str) -> Row:
 @family.command
 def lsp_attach_mirror(nb: Rows, port: str, mirror: str, *, may_exist: bool = False) -> None:
     """Mirror the packets of PORT with MIRROR."""
-    row, wanted = port_of(nb, port), mirror_of(nb, mirror)
+    row = port_of(nb, port)
+    wanted = mirror_of(nb, mirror)
     if wanted.uuid in row["mirror_rules"]:
         if may_exist:
             return
@@ -80,7 +81,8 @@ def lsp_attach_mirror(nb: Rows, port: str, mirror: str, *, may_exist: bool = Fal
 @family.command
 def lsp_detach_mirror(nb: Rows, port: str, mirror: str) -> None:
     """Stop mirroring the packets of PORT with MIRROR."""
-    row, wanted = port_of(nb, port), mirror_of(nb, mirror)
+    row = port_of(nb, port)
+    wanted = mirror_of(nb, mirror)
     if wanted.uuid not in row["mirror_rules"]:
         nb.warnings.append(("ovsdb_idl", "Trying to delete a key that doesn't exist in the set."))
     row.remove("mirror_rules", [wanted.uuid])

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 family = Family("Diagnosis commands")
 
-ERROR, WARNING = "error", "warning"
+ERROR = "error"
+WARNING = "warning"
 MAX_ALIKE = 3
 """A finding that more rows have is printed once."""
 

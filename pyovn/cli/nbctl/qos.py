@@ -39,7 +39,8 @@ def setting_of(text: str) -> tuple[str, int]:
 @family.with_usage("SWITCH DIRECTION PRIORITY MATCH [rate=RATE [burst=BURST]] [dscp=DSCP] [mark=MARK]", minimum=5, maximum=7)
 def qos_add(nb: Rows, switch: str, direction: str, priority: str, match: str, *settings: str, may_exist: bool = False) -> None:
     """Add a rule to SWITCH that marks packets or limits their rate."""
-    where, rank = direction_of(direction), priority_of(priority)
+    where = direction_of(direction)
+    rank = priority_of(priority)
     row = switch_of(nb, switch)
     given = dict(setting_of(setting) for setting in settings)
     if not {"rate", "dscp", "mark"} & set(given):

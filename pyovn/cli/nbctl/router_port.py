@@ -33,7 +33,8 @@ def lrp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
     """Add a port with a MAC address and networks to ROUTER."""
     row = router_of(nb, router)
     split = next((at for at, word in enumerate(rest) if "=" in word), len(rest))
-    networks, settings = list(rest[:split]), rest[split:]
+    networks = list(rest[:split])
+    settings = rest[split:]
     if not is_mac(mac):
         raise CommandError(f"{port}: invalid mac address {mac}")
     existing = by_name_or_uuid(nb, "Logical_Router_Port", port)

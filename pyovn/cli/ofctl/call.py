@@ -77,8 +77,11 @@ class OfctlCall:
     """One invocation of an `ovs-ofctl` command. If the command needs a switch, the first argument names it."""
 
     def __init__(self, words: Sequence[str], options: OfctlOptions, world: OfctlWorld) -> None:
-        self.words, self.options, self.world = words, options, world
-        self.out, self.verbosity = world.out, options.verbosity
+        self.words = words
+        self.options = options
+        self.world = world
+        self.out = world.out
+        self.verbosity = options.verbosity
         self.switch = words[0] if words else ""
         self.names: Names = None if options.last_of("names", "no-names") == "no-names" else _AskedNames(self._fetch_names)
         """The names of ports and tables that the arguments may use."""

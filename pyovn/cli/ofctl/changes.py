@@ -38,7 +38,8 @@ def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, 
     """Parse the lines of a file; also returns the flow formats that can express all of them. A ValueError gives the line and column of an
     error.
     """
-    results, formats = [], ANY_FORMAT
+    results = []
+    formats = ANY_FORMAT
     for number, line in enumerate(call.text(name).split("\n"), 1):
         bare = line.partition("#")[0].rstrip()
         if not bare or bare.startswith(("NXST_", "OFPST_")):

@@ -32,7 +32,8 @@ if TYPE_CHECKING:
             """Close the connection."""
 
 
-ERROR_TYPE, ECHO_REQUEST_TYPE = 1, 2
+ERROR_TYPE = 1
+ECHO_REQUEST_TYPE = 2
 _CHUNK = 1 << 18
 _BATCH = 1 << 15
 """After sending this many bytes, the client waits for a barrier reply, so that neither end blocks on unread error messages."""
@@ -64,10 +65,14 @@ class OpenFlowClient:
         self, stream: ByteStream, remote: str, versions: Sequence[int] = (OF15,), *, xids: Iterator[int] | None = None,
         tap: Callable[[str, bytes], object] | None = None,
     ) -> None:  # fmt: skip
-        self.stream, self.remote, self.version = stream, remote, max(versions)
+        self.stream = stream
+        self.remote = remote
+        self.version = max(versions)
         self.prefer: tuple[str, ...] = ()
         """The names of the preferred message encodings."""
-        self._xids, self._tap, self._bytes = xids or iter(range(1, ONES32)), tap, bytearray()
+        self._xids = xids or iter(range(1, ONES32))
+        self._tap = tap
+        self._bytes = bytearray()
         self.unasked: list[bytes] = []
         """Unsolicited messages that arrived while the client waited for a reply."""
         self.send(self.encode(Hello(tuple(versions))))
@@ -118,7 +123,8 @@ class OpenFlowClient:
                 self._until(barrier)
                 if errors := self.take_errors():
                     return errors
-                start, size = end, 0
+                start = end
+                size = 0
         return []
 
     def take_errors(self) -> list[bytes]:

@@ -100,7 +100,8 @@ def diff_flows(call: OfctlCall) -> int:
     switches = [source for source in call.words if source[:1] not in "-." and not call.world.is_file(source)]
     call.switch, call.names = (switches[0], call.names) if switches else ("", None)
     files = {name: read_lines(call, name, lambda line: flow_of(call, line, FlowCommand.ADD)) for name in call.words if name not in switches}
-    sides, version = {}, None
+    sides = {}
+    version = None
     for call.switch in switches:
         client, chosen = call.connect_for_flows(next((usable for _, usable in files.values()), ANY_FORMAT), dumping=True)
         sides[call.switch], version = _flow_set(_on_switch(client, chosen), None), client.version
@@ -121,7 +122,8 @@ def replace_flows(call: OfctlCall) -> None:
     present = _on_switch(client, chosen)
     if "readd" not in call.options:
         flows, present = _without_equals(flows, present)
-    wanted, here = _flow_set(flows, client.version), _flow_set(present, None)
+    wanted = _flow_set(flows, client.version)
+    here = _flow_set(present, None)
     changes = [
         replace(flow, command=FlowCommand.DELETE_STRICT, actions=(), importance=0) for key, (_, flow) in here.items() if key not in wanted
     ]

@@ -78,7 +78,8 @@ def _fault(name: str) -> Fault:
 
 def encode_error_reply(call: OfctlCall) -> None:
     """`encode-error-reply ERROR HEX`: print the bytes of an error that answers a request."""
-    fault, request = _fault(call.words[0]), message_from_hex(call.words[1])
+    fault = _fault(call.words[0])
+    request = message_from_hex(call.words[1])
     version, _, _, xid = HEAD.unpack_from(request)
     data = encode(Error.of(fault, request), version, xid)
     if numbers_in(fault.value, version) is None:

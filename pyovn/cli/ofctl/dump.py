@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 
 def _request(call: OfctlCall, kind: type[FlowSelection]) -> tuple[OpenFlowClient, FlowSelection]:
-    request, usable = kind(), ANY_FORMAT
+    request = kind()
+    usable = ANY_FORMAT
     if call.word(1):
         from pyovn.cli.ofctl.flows import flow_of
         from pyovn.openflow.messages.flow_mods import FlowCommand
@@ -40,7 +41,8 @@ def dump_flows(call: OfctlCall) -> None:
 
     keys = [_sort_key(key or "priority", -1 if name == "rsort" else 1) for name, key in call.options.given if name in ("sort", "rsort")]
     client, request = _request(call, FlowStatsRequest)
-    names, stats = call.shown_names, call.options.last_of("stats", "no-stats") != "no-stats"
+    names = call.shown_names
+    stats = call.options.last_of("stats", "no-stats") != "no-stats"
     if keys:
         flows = [flow for reply in client.ask(request, FlowStatsReply) for flow in reply.flows]
         flows.sort(key=lambda flow: ([key(flow) for key in keys], -flow.priority))

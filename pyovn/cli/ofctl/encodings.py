@@ -125,14 +125,16 @@ def parse_instructions(call: OfctlCall) -> None:
 
 def _fixed(call: OfctlCall, version: int) -> None:
     for line in _lines(call):
-        data, size = _bytes(line.replace("x", "0")), STRUCTURES[version].size
+        data = _bytes(line.replace("x", "0"))
+        size = STRUCTURES[version].size
         require(len(data) == size, f"Input is {len(data)} bytes, expected {size}")
         try:
             match = decode_fixed(data, 0, version)[0]
         except OpenFlowError as problem:
             call.out(f"bad ofp1{version - 1}_match: {problem.fault.name}\n\n")
             continue
-        again, normal = encode_fixed(match, version), encode_fixed(normalized_with_log(match, call.log), version)
+        again = encode_fixed(match, version)
+        normal = encode_fixed(normalized_with_log(match, call.log), version)
         call.out(f"{format_match(match)}\n{_differences(data, again)}{_differences(again, normal, 'normal: ')}\n")
 
 
@@ -154,7 +156,8 @@ def check_vlan(call: OfctlCall) -> None:
 
     value, mask = (parse_number("0x" + word.removeprefix("0x"), 16, "number") for word in call.words)
     match = Match.of({"vlan_tci": (value, mask)})
-    old, new = encode_fields(match, OF10), encode_fields(match, OF12)
+    old = encode_fields(match, OF10)
+    new = encode_fields(match, OF12)
     priority, has_priority = decode_fields(new).get(FIELDS["vlan_pcp"])
     call.out(f"{format_match(match)} -> {tci(parse_match(format_match(match)))}\nNXM: {format_entries(old)} -> {tci(decode_fields(old))}\n")
     call.out(f"OXM: {format_entries(new)} -> {tci(decode_fields(new), 0x1FFF)},{f'{priority:02}' if has_priority else '--'}\n")

@@ -21,14 +21,16 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.call import OfctlCall
 
 _OPENFLOW_PORTS = (6633, 6653)
-_TCP, _SYN = 6, 2
+_TCP = 6
+_SYN = 2
 _IPV4_CHECKSUM = 10
 
 
 def compose_packet(call: OfctlCall) -> None:
     """`compose-packet FLOW [PAYLOAD]`: print a frame with these fields, and with this payload in hexadecimal."""
     require(not ("bare" in call.options and "pcap" in call.options), "--bare and --pcap are mutually exclusive")
-    match, flow = parse_match(call.words[0]), empty_flow()
+    match = parse_match(call.words[0])
+    flow = empty_flow()
     for field, (_, mask) in match.items():
         require(mask == field.full or field.slot in (slot.VLAN_TCI, slot.NW_FRAG), f"{field.name}: a field of a packet cannot have a mask")
         require(normalized(match).get(field)[1], f"{call.words[0]}: prerequisites not met for setting {field.name}")
@@ -95,7 +97,8 @@ def _continued(streams: dict[str, tuple[int, bytearray]], ends: str, segment: by
     leaves a gap is ignored.
     """
     is_first = bool(segment[13] & _SYN)
-    number, payload = int.from_bytes(segment[4:8]) + is_first, segment[(segment[12] >> 4) * 4 :]
+    number = int.from_bytes(segment[4:8]) + is_first
+    payload = segment[(segment[12] >> 4) * 4 :]
     expected, stream = (number, bytearray()) if is_first or ends not in streams else streams[ends]
     new = payload[expected - number & ONES32 :]
     stream += new

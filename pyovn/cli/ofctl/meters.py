@@ -51,4 +51,5 @@ def meter_features(call: OfctlCall) -> None:
     call.dump(MeterFeaturesRequest())
 
 
-del_meter, dump_meter = del_meters, dump_meters
+del_meter = del_meters
+dump_meter = dump_meters

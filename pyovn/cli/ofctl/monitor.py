@@ -38,7 +38,10 @@ class SwitchWatcher:
     """
 
     def __init__(self, call: OfctlCall, client: OpenFlowClient, *, passive: bool = False, resumes: bool = False) -> None:
-        self.client, self._call, self._passive, self._resumes = client, call, passive, resumes
+        self.client = client
+        self._call = call
+        self._passive = passive
+        self._resumes = resumes
         self._barriers: dict[bytes, management.Later] = {}
 
     def run(self) -> int:
@@ -51,7 +54,8 @@ class SwitchWatcher:
 
     def print_received(self) -> None:
         """Print, and react to, the messages that have been received."""
-        call, client = self._call, self.client
+        call = self._call
+        client = self.client
         while data := client.unasked.pop(0) if client.unasked else client.take():
             call.world.err((f"{format_time(call.world.now())}: " if "timestamp" in call.options else "") + call.format(data, 2))
             if data[1] == ECHO_REQUEST_TYPE and not self._passive:
@@ -121,7 +125,8 @@ def _flow_monitor(call: OfctlCall, text: str, monitor_id: int) -> tuple[FlowMoni
 
 def monitor(call: OfctlCall) -> int:
     """`monitor SWITCH [MISS_LENGTH] [invalid_ttl] [resume] [watch:FLOW]`: print packet-ins, changes of flows and other messages."""
-    words, form = call.words[1:], call.options.values.get("packet-in-format")
+    words = call.words[1:]
+    form = call.options.values.get("packet-in-format")
     require(form is None or form in _PACKET_IN_FORMATS, f"unknown packet-in format `{form}'")
     usable = formats_of((OF10, OF11, OF12)) if "invalid_ttl" in words else ANY_FORMAT
     monitors: dict[str, FlowMonitor] = {}

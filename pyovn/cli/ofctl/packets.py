@@ -62,7 +62,8 @@ def packet_out(call: OfctlCall) -> None:
         send_changes(call, [packet], formats)
         return
     require(len(call.words) > 3, "must specify packet")
-    port, actions = parse_port(call.words[1], call.names), parse_checked_actions(call.words[2], call.names)
+    port = parse_port(call.words[1], call.names)
+    actions = parse_checked_actions(call.words[2], call.names)
     send_changes(call, [PacketOut(_frame(text), actions, port) for text in call.words[3:]], action_formats(actions, instructions=False))
 
 

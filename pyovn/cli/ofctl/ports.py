@@ -70,7 +70,9 @@ def queue_stats(call: OfctlCall) -> None:
 
 def queue_get_config(call: OfctlCall) -> None:
     """`queue-get-config SWITCH [PORT [QUEUE]]`: print the rates of queues."""
-    wanted, queue, client = [_port(call)], _queue(call), call.connect()
+    wanted = [_port(call)]
+    queue = _queue(call)
+    client = call.connect()
     if wanted == [ports.NONE] and client.version == OF10:
         wanted = [port.number for port in ports_of(client) if port.number < ports.MAX]
     for number in wanted:

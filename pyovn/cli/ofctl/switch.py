@@ -83,7 +83,8 @@ def probe(call: OfctlCall) -> None:
 
 def ping(call: OfctlCall) -> None:
     """`ping SWITCH [SIZE]`: measure how fast the switch answers, ten times."""
-    payload, client = _payload(call.word(1, "64")), call.connect()
+    payload = _payload(call.word(1, "64"))
+    client = call.connect()
     for _ in range(10):
         start = call.world.now()
         xid = _echo(client, payload)[4:8].hex()
@@ -92,8 +93,11 @@ def ping(call: OfctlCall) -> None:
 
 def benchmark(call: OfctlCall) -> None:
     """`benchmark SWITCH SIZE COUNT`: measure how many echo requests a second the switch answers."""
-    payload, count, client = _payload(call.words[1]), parse_number(call.words[2], 31, "count"), call.connect()
-    size, start = HEAD.size + len(payload), call.world.now()
+    payload = _payload(call.words[1])
+    count = parse_number(call.words[2], 31, "count")
+    client = call.connect()
+    size = HEAD.size + len(payload)
+    start = call.world.now()
     call.out(f"Sending {count} packets * {size} bytes (with header) = {count * size} bytes total\n")
     for _ in range(count):
         _echo(client, payload)

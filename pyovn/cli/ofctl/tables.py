@@ -24,7 +24,8 @@ _SWITCHES = {
     "vacancy": (VACANCY_EVENTS, True),
     "novacancy": (VACANCY_EVENTS, False),
 }
-_ALL, _MODIFY = 0xFF, 1
+_ALL = 0xFF
+_MODIFY = 1
 
 
 def dump_tables(call: OfctlCall) -> None:
@@ -72,7 +73,8 @@ def _connect(call: OfctlCall, *versions: int) -> OpenFlowClient:
 
 def _levels(text: str) -> tuple[int, int, int]:
     low, _, high = text.partition(",")
-    down, up = parse_number(low, 8, "vacancy down value"), parse_number(high, 8, "vacancy up value")
+    down = parse_number(low, 8, "vacancy down value")
+    up = parse_number(high, 8, "vacancy up value")
     require(down <= up <= 100, f"invalid vacancy range {text}: expected two percentages, the lower one first")
     return down, up, 0
 

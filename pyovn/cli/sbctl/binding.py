@@ -33,7 +33,8 @@ def lsp_bind(sb: Rows, port: str, chassis: str, *, may_exist: bool = False) -> N
         if may_exist and held.uuid == row.uuid:
             return
         raise CommandError(f"lport ({port}) has already been binded to chassis ({held['name']})")
-    binding["chassis"], binding["up"] = row.uuid, True
+    binding["chassis"] = row.uuid
+    binding["up"] = True
 
 
 @family.command
@@ -41,4 +42,5 @@ def lsp_unbind(sb: Rows, port: str, *, if_exists: bool = False) -> None:
     """Unbind PORT from its chassis."""
     binding = find_binding(sb, port) if if_exists else binding_of(sb, port)
     if binding is not None:
-        binding["chassis"], binding["up"] = None, None
+        binding["chassis"] = None
+        binding["up"] = None

@@ -24,7 +24,8 @@ FROM_DATABASE = {
 }  # fmt: skip
 """For each TLS option, the column of table SSL that supplies its value if the option is not given."""
 
-NORTHBOUND, SOUTHBOUND = ("northbound", "nb-connection-status"), ("southbound", "sb-connection-status")
+NORTHBOUND = ("northbound", "nb-connection-status")
+SOUTHBOUND = ("southbound", "sb-connection-status")
 PEERS = {
     "ovn-northd": (NORTHBOUND, SOUTHBOUND),
     "ovn-ic": (NORTHBOUND, SOUTHBOUND, ("IC northbound", "ic-nb-connection-status"), ("IC southbound", "ic-sb-connection-status")),

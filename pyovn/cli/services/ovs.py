@@ -9,12 +9,15 @@ from pyovn.cli.services.settings import Folders, Settings
 
 
 def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) -> Daemon:
-    log, pidfile = f"{folders.logs}/{name}.log", f"{folders.run}/{name}.pid"
+    log = f"{folders.logs}/{name}.log"
+    pidfile = f"{folders.run}/{name}.pid"
     command = [name, *arguments, "-vconsole:emer", "-vsyslog:err", "-vfile:info", *settings.rotation()]
     command += [f"--user={settings['ovs-user']}"] if settings["ovs-user"] else []
     command += [*settings[f"{name}-options"].split(), "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
     command += ["--monitor"] if settings.is_monitored else []
-    priority, user, umask = settings[f"{name}-priority"], settings["ovs-user"], settings[f"{name}-umask"]
+    priority = settings[f"{name}-priority"]
+    user = settings["ovs-user"]
+    umask = settings[f"{name}-umask"]
     return Daemon(name, tuple(command), pidfile, log, priority=priority, user=user, umask=umask, oom_score=settings["oom-score"])
 
 

@@ -64,7 +64,9 @@ class Settings:
 
 def parse(arguments: Sequence[str], defaults: Mapping[str, str]) -> Settings:
     """Parse a command line. `defaults` has every known option; other options are collected in `unknown`."""
-    options, words, unknown = dict(defaults), list[str](), list[str]()
+    options = dict(defaults)
+    words = list[str]()
+    unknown = list[str]()
     given: dict[str, tuple[str, ...]] = {}
     for at, argument in enumerate(arguments):
         if argument == "--":

@@ -54,7 +54,8 @@ def add_br(vs: Rows, bridge: str, parent: str | None = None, *given: str, may_ex
     for fake in fake_bridges(vs, home.row):
         if fake.vlan == tag:
             raise CommandError(f"bridge {parent} already has a child VLAN bridge {fake.name} on VLAN {tag}")
-    port["fake_bridge"], port["tag"] = True, tag
+    port["fake_bridge"] = True
+    port["tag"] = tag
     home.row.insert("ports", [port.uuid])
 
 

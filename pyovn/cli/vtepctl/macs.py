@@ -119,7 +119,9 @@ def places(vtep: Rows, uuids: list[str]) -> list[str]:
 
 def declare(side: str) -> None:
     """Declare the commands for one side: addresses behind this VTEP (Local) or behind others (Remote)."""
-    word, ucast, mcast = side.lower(), f"Ucast_Macs_{side}", f"Mcast_Macs_{side}"
+    word = side.lower()
+    ucast = f"Ucast_Macs_{side}"
+    mcast = f"Mcast_Macs_{side}"
 
     @family.with_usage("LS MAC [ENCAP] IP", 3, 4, name=f"add-ucast-{word}")
     def _add_ucast(vtep: Rows, ls: str, mac: str, *rest: str) -> None:

@@ -51,7 +51,8 @@ def answer_across(
     found = answer_to(network, words, options, ())
     if found is None:
         return None
-    zone, first = network.zone_of(found), network.localized(found)
+    zone = network.zone_of(found)
+    first = network.localized(found)
     first = _with_leads_in_zone(network, found, first)
     if not first.needs_copy or "no-preview" in options:
         return first

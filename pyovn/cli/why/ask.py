@@ -73,7 +73,8 @@ def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer
 
 
 def _why(call: QuestionRun) -> int:
-    options, words = call.options, call.words
+    options = call.options
+    words = call.words
     if "help" in options:
         call.out.write(USAGE)
         return YES
@@ -114,7 +115,8 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
         verdict.announce(result[1])
         verdict.progress("testing the fix in ovn-northd")
         if reply := call.host.have_fix_tested(request):
-            result, is_untested = value_at(reply)[0], False
+            result = value_at(reply)[0]
+            is_untested = False
     if result is None or is_untested or amend:
         reach_packages()
         from functools import cache
@@ -139,7 +141,8 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
             return pair or result or about_groups(network, words, options)
 
         result = call.settled(call.network(), ask)
-    status, output = int(result[0]), result[1]
+    status = int(result[0])
+    output = result[1]
     if list(result[3:]) == [True] and not options.keys() & {"no-preview", "no-history"}:
         verdict.announce(output)
         output = _from_log(call, words, interfaces) or output

@@ -113,7 +113,8 @@ class WatchedNetwork(ReadNetwork):
 
     def follow_sessions(self) -> bool:
         """Ask again which hosts have a session, because the server does not announce that. Returns whether it has changed."""
-        old, ((new,),) = sessions(self), self.southbound.fetch(Sessions, [[]], Sessions.__columns__)
+        old = sessions(self)
+        ((new,),) = self.southbound.fetch(Sessions, [[]], Sessions.__columns__)
         is_changed = (old.hosts, old.is_complete) != (new.hosts, new.is_complete)
         if is_changed or abs(new.time_ms - old.time_ms) > HEARTBEAT_MS // 2:
             self.southbound.take([(Sessions, old, new)])
@@ -121,7 +122,8 @@ class WatchedNetwork(ReadNetwork):
 
     def follow(self, seconds: float) -> bool:
         """Apply the changes that have arrived or arrive within this time; returns whether there were any."""
-        southbound, northbound = self._servers[1].transactions(seconds), self._servers[0].transactions(0)
+        southbound = self._servers[1].transactions(seconds)
+        northbound = self._servers[0].transactions(0)
         for changes in northbound:
             self.northbound.take(changes)
         for changes in southbound:
@@ -130,11 +132,14 @@ class WatchedNetwork(ReadNetwork):
 
 
 def _watch(report: CheckReport, network: WatchedNetwork, patience_s: int) -> int:
-    status, quiet, polls = report.update(network), 0, count(1)
+    status = report.update(network)
+    quiet = 0
+    polls = count(1)
     while not patience_s or quiet < patience_s * POLLS_A_SECOND:
         quiet += 1
         if network.follow(1 / POLLS_A_SECOND) | (next(polls) % POLLS_A_SECOND == 0 and network.follow_sessions()):
-            status, quiet = report.update(network), 0
+            status = report.update(network)
+            quiet = 0
             network.memory.collect()
     return status
 
@@ -152,7 +157,8 @@ class CheckReport:
     """The latest result of each expectation."""
 
     def __init__(self, call: QuestionRun, expectations: list[Expectation]) -> None:
-        self._call, self._expectations = call, expectations
+        self._call = call
+        self._expectations = expectations
         self.results: list[CheckResult] = []
 
     def update(self, network: ReadNetwork) -> int:
@@ -165,7 +171,8 @@ class CheckReport:
 
     def show(self, network: ReadNetwork, results: Sequence[CheckResult]) -> int:
         """Print the results that are new; returns the exit status."""
-        options, before = self._call.options, self.results
+        options = self._call.options
+        before = self.results
         self.results = [replace(each, example=each.example and self._call.localized(each.example)) for each in results]
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)

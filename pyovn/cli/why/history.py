@@ -59,7 +59,9 @@ class _Inquiry:
         """A short search has the `positions` to begin with, and the `leads` of the present answer."""
         self._positions = positions
         self._leads = leads
-        self.call, self.log, self._tests = call, log, count(1)
+        self.call = call
+        self.log = log
+        self._tests = count(1)
         self._holders: dict[str, str] = {}
         self._interfaces: Sequence[vswitch.Interface] = ()
         # Without traffic, each answer would also list all traffic that passes.
@@ -76,7 +78,8 @@ class _Inquiry:
     def search(self, southbound: Sequence[Change] = (), server: Sessions | None = None) -> tuple[Search, Trial]:
         """Begin a search in the logical network, or with the hosts that a southbound database and its server's sessions show."""
         self.call.host.progress("compiling the present network")
-        present, outside = self.log.timeline.present, self.call.outside()
+        present = self.log.timeline.present
+        outside = self.call.outside()
 
         def ask(north: Fetch, south: Fetch) -> Answer:
             network = ReadNetwork(north, south if server is None else with_sessions(south, server), outside=outside)
@@ -102,7 +105,8 @@ class _Inquiry:
         after = search.now if finding.position is None else search.outcomes[finding.position + 1]
         _require_upstream_features((finding.before, after))
         later = range(0 if finding.position is None else finding.position + 1, search.timeline.end + 1)
-        untested, notes = sum(position not in search.outcomes for position in later), []
+        untested = sum(position not in search.outcomes for position in later)
+        notes = []
         if untested:
             notes.append(f"{untested:,} of the {len(later):,} later states were not tested; the traffic may have passed again for a while")
         if not all(cause.difference.is_smallest for cause in finding.causes):
@@ -187,7 +191,8 @@ class _Inquiry:
 
     def live(self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, Sessions] | None:
         """The present outcome with the hosts, and their sessions; None if the hosts are not examined."""
-        call, self._interfaces = self.call, interfaces
+        call = self.call
+        self._interfaces = interfaces
         if "no-hosts" in call.options:
             return None
         try:
@@ -277,7 +282,8 @@ def _with_logged_cause(answer: Answer, history: History, options: Collection[str
 
 def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, History]:
     """The present outcome, and its history. The logical network is searched first, because the log has no states of the hosts."""
-    log, live = inquiry.log, inquiry.live(interfaces, amend)
+    log = inquiry.log
+    live = inquiry.live(interfaces, amend)
     if live and live[0].grade is Grade.YES and not inquiry.leaves_zone(live[0]):
         return live[0], History(log.file, log.begins_ms, log.timeline.end, 1, "passes", notes=(PASSES, *log.notes))
     search, trial = inquiry.search()

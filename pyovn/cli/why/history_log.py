@@ -43,7 +43,8 @@ def default_file(call: QuestionRun) -> str:
 
 def find_log(call: QuestionRun) -> Log:
     """The log that the options name, or else that of the server. It ends with the server's present rows. Raises `CommandError`."""
-    named, remote = call.options.get("history", ""), call.remote(NORTHBOUND)
+    named = call.options.get("history", "")
+    remote = call.remote(NORTHBOUND)
     if is_file(remote):
         if named not in ("", remote):
             raise CommandError("--history and --nb name different files; give an older one by --backup")

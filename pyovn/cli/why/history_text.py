@@ -18,7 +18,9 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replaced
 from pyovn.ovsdb.storage.undo import PastCommit
 
-MAX_LINES, MAX_SUSPECT_LINES, MAX_COMMENT = 12, 3, 160
+MAX_LINES = 12
+MAX_SUSPECT_LINES = 3
+MAX_COMMENT = 160
 
 
 class Transaction(Value, frozen=True):
@@ -93,7 +95,9 @@ def transaction_of(commit: PastCommit | None, changes: tuple[str, ...] = ()) -> 
 def edit_lines(difference: Difference) -> tuple[str, ...]:
     """A line for each row that the edits insert, delete or change."""
     older, newer, edits, _ = difference
-    lines, holders, in_place = [], parents(older) | parents(newer), list[Edit]()
+    lines = []
+    holders = parents(older) | parents(newer)
+    in_place = list[Edit]()
     for edit in edits:
         reference = references(edit.key[0]).get(edit.column)
         if not edit.column:

@@ -37,7 +37,8 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
     if owners := _owners(causes):
         cloud = next(iter(owners.values()))
         return replace(history, owner=tuple(owners), advice=(cloud.advice([]),))
-    names, present = [cause.commit.name if cause.commit else "" for cause in causes], search.timeline.present
+    names = [cause.commit.name if cause.commit else "" for cause in causes]
+    present = search.timeline.present
     if log.database is None or "" in names:
         return replace(history, advice=(BY_HAND,))
     try:
@@ -45,7 +46,8 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
     except CommandError as error:
         return replace(history, advice=(f"{BY_HAND}; `{undo.NAME}` refuses, because {str(error).partition(', by')[0]}",))
     trial.move_to(present)
-    after, line = trial.outcome(rows), _command(call, log, names)
+    after = trial.outcome(rows)
+    line = _command(call, log, names)
     if after.grade < search.wanted:
         return replace(history, advice=(f"{BY_HAND}; `{line}` is not enough: in a test copy, {after.sentence}",))
     others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
@@ -74,7 +76,9 @@ def _short_of_yes(after: Outcome) -> str:
 
 def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequence[str], present: Rows) -> Rows:
     """The state that `pyovn undo` would make of the server's present one. Raises `CommandError` if the command would refuse."""
-    chosen, before, rows = [commit for commit in commits if commit.name in names], state_in(database), dict(present)
+    chosen = [commit for commit in commits if commit.name in names]
+    before = state_in(database)
+    rows = dict(present)
     if len(chosen) < len(names):
         raise CommandError("ovn-northd writes such columns too, and they may report the state of hosts")
     undo.plan(database, commits, chosen)
@@ -118,7 +122,8 @@ def _owners(causes: Sequence[Cause]) -> dict[str, Cloud]:
     """
     found: dict[str, Cloud] = {}
     for older, newer, edits, _ in (cause.difference for cause in causes):
-        rows, holders = older | newer, parents(older) | parents(newer)
+        rows = older | newer
+        holders = parents(older) | parents(newer)
         for edit in edits:
             reference = references(edit.key[0]).get(edit.column)
             child = (reference.target, edit.member) if reference and reference.owns else None
@@ -128,7 +133,8 @@ def _owners(causes: Sequence[Cause]) -> dict[str, Cloud]:
 
 def _first_owner(rows: Iterable[Table]) -> dict[str, Cloud]:
     for row in rows:
-        name, ids = name_of(row), getattr(row, "external_ids", {})
+        name = name_of(row)
+        ids = getattr(row, "external_ids", {})
         if cloud := owner_of(name, ids):
             subject = describe(type(row), name, ids)
             return {f"{subject}, in {cloud.title}" if subject else cloud.title: cloud}

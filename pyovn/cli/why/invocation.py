@@ -39,7 +39,8 @@ if TYPE_CHECKING:
 
 YES, NO, WRONG = 0, 1, 2
 """The exit statuses for "yes", for "no", and for an error or an unknown answer."""
-NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
+NORTHBOUND = "OVN_Northbound"
+SOUTHBOUND = "OVN_Southbound"
 
 PAUSES_FOR_NORTHD_S = (0.1, 0.3, 0.6, 1.0)
 """The pauses before each new comparison of two servers that differ."""
@@ -160,7 +161,11 @@ class QuestionRun:
     """One run of `pyovn why` or `pyovn check`, with its options and database connections."""
 
     def __init__(self, env: Mapping[str, str], out: Writer, err: Writer, connect: Connect, host: HostAccess | None) -> None:
-        self.env, self.out, self.err, self._connect, self.host = env, out, err, connect, host or HostAccess()
+        self.env = env
+        self.out = out
+        self.err = err
+        self._connect = connect
+        self.host = host or HostAccess()
         self.options: dict[str, str] = {}
         self.words: list[str] = []
         self.bundle: list[tuple[str, str]] = []
@@ -204,13 +209,16 @@ class QuestionRun:
 
     def remote(self, database: str) -> str:
         """The remote of the northbound or the southbound database."""
-        short, folder = "nb" if database == NORTHBOUND else "sb", self.env.get("OVN_RUNDIR") or "/var/run/ovn"
+        short = "nb" if database == NORTHBOUND else "sb"
+        folder = self.env.get("OVN_RUNDIR") or "/var/run/ovn"
         return self.options.get(short) or self.env.get(f"OVN_{short.upper()}_DB") or f"unix:{folder}/ovn{short}_db.sock"
 
     def open(self, database: str, remote: str = "", *, retry: bool = False) -> ServedDatabase:
         """Connect to a database. The connection stays open until `close` is called."""
-        tls, leader_only = {name: value for name, value in self.options.items() if name in TLS}, "no-leader-only" not in self.options
-        remotes, timeout_s = remote or self.remote(database), self.seconds("timeout")
+        tls = {name: value for name, value in self.options.items() if name in TLS}
+        leader_only = "no-leader-only" not in self.options
+        remotes = remote or self.remote(database)
+        timeout_s = self.seconds("timeout")
         target = Target(remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls)
         self._clients.append(self._connect(target))
         return ServedDatabase(self._clients[-1], database, self.host.now)

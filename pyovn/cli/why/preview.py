@@ -75,7 +75,8 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
     `southbound` reads the given tables of the southbound database, provided that it has the given `mac_prefix`. Raises `CommandError`,
     or `ServerError` if a server would refuse the transaction.
     """
-    expectations, outside = _expectations(trial), _outside(trial)
+    expectations = _expectations(trial)
+    outside = _outside(trial)
     if not trial.tables:
         return "Nothing would change.\n" if trial.preview else "", ""
     northbound = scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
@@ -106,7 +107,8 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     if version != pyovn.__version__ or remote not in ("", southbound):
         return ""
     trial = Trial(**asked)
-    expectations, northbound = _expectations(trial), scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
+    expectations = _expectations(trial)
+    northbound = scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
     if northbound.rows(nb.NBGlobal).keys() != compiler.nb.rows(nb.NBGlobal).keys():
         return ""
     try:

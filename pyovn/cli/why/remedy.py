@@ -33,7 +33,8 @@ from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.schemas import nb
 
-MAX_COMMANDS, MAX_SERVERS = 12, 16
+MAX_COMMANDS = 12
+MAX_SERVERS = 16
 ONLY_THIS_ZONE = "; other traffic was compared only in this zone"
 
 
@@ -78,7 +79,10 @@ def tried(
         notes = (delay, *(note for note in original.notes if note not in obsolete))
         return replace(original, row=None, remedy=(), owner=(), notes=notes, leads=None)
     is_of_hosts = on_hosts and not (original.row and original.row.table == "ACL") and _always_passes(ask(False))
-    commands, after, error, assumed = list[str](), original, "", list[str]()
+    commands = list[str]()
+    after = original
+    error = ""
+    assumed = list[str]()
     while not error and is_testable(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
         progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
@@ -172,7 +176,8 @@ def with_other_traffic(
 
 def _named_servers(preview: Preview) -> tuple[str, ...]:
     """One address of each public prefix in ACLs and address sets, unless a VM has it."""
-    network, found = ReadNetwork(*preview.fetches), set[str]()
+    network = ReadNetwork(*preview.fetches)
+    found = set[str]()
     texts = [row.match for row in network.northbound.where(nb.ACL)]
     texts += (" ".join(row.addresses) for row in preview.stores[0].rows(nb.AddressSet).values())
     for word in set(re.findall(r"[\w.:/]+", " ".join(texts))):
@@ -197,7 +202,8 @@ def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
 
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     """Whether a change affects only the traffic that the question is about."""
-    line, passed = change.line, [hop for hop in after.way if hop.inport]
+    line = change.line
+    passed = [hop for hop in after.way if hop.inport]
     senders = {before.source, *(hop.inport for hop in passed[:1])}
     targets = {before.destination, after.destination.rpartition("@")[2], *(hop.outport for hop in passed[-1:])}
     is_pair = senders & {*line.senders, *line.senders_briefly} and targets & {*line.targets, *line.targets_briefly}

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.database.rows import RowChange
     from pyovn.ovsdb.row import Table
 
-GROUP, SCANS_AT_ONCE = "logical_dp_group", 4
+GROUP = "logical_dp_group"
+SCANS_AT_ONCE = 4
 MANY_GROUPS = 40
 """A provider switch can have more datapath groups than this, because it shares one with each of its routers."""
 
@@ -26,7 +27,9 @@ class ServedDatabase:
 
     def __init__(self, client: Client, name: str, clock: Callable[[], float] = float) -> None:
         """`clock` returns the Unix time, or 0 if that is not known."""
-        self.client, self._name, self._clock = client, name, clock
+        self.client = client
+        self._name = name
+        self._clock = clock
         self._schema: dict[str, Any] | None = None
         """The server's table schemas, fetched on first use."""
         self._version = ""
@@ -127,7 +130,8 @@ class ServedDatabase:
         from pyovn.ovsdb.partial_rows import typed_rows
 
         table, columns = self._watched[name]
-        old, new = update.get("old", {}), update.get("new", {})
+        old = update.get("old", {})
+        new = update.get("new", {})
         before, after = typed_rows(table, _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], columns))
         return table, before if "old" in update else None, after if "new" in update else None
 

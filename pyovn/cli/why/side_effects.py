@@ -34,7 +34,9 @@ class SideEffects(NamedTuple):
 
 def side_effects(network: ReadNetwork, changes: Iterable[TrafficChange], max_names: int) -> SideEffects:
     """Describe some changes of traffic, without the unusual packets that no longer arrive."""
-    opens, closes, is_harmful = list[str](), list[str](), False
+    opens = list[str]()
+    closes = list[str]()
+    is_harmful = False
     for each in changes:
         if each.change is not ChangeKind.LOST_UNUSUAL:
             (closes if each.change in _LOSSES else opens).append(_line(network, each, max_names))

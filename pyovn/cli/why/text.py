@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
     from pyovn.diagnostics.policy.expectations import CheckResult
 
-MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
+MAX_NAMES = 4
+MAX_LINES = 12
+WIDEST_COLUMN = 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
 TESTING = "testing the fix"

@@ -41,7 +41,8 @@ def _held_encaps(db: Engine, row: sb.PortBinding) -> tuple[str, ...]:
 
 
 def _wrong_additional(db: Engine, ref: str) -> Iterator[Companion]:
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     if row is None or ours is None:
         return
     here = is_here(db, ref)
@@ -62,7 +63,8 @@ def companion_operations(db: Engine) -> Iterator[Operation]:
     chassis' entries stay.
     """
     for companion in sorted(db.items(WRONG_ADDITIONAL), key=lambda companion: companion.port):
-        row, ours = db.get(sb.PortBinding, companion.port), chassis_ref(db)
+        row = db.get(sb.PortBinding, companion.port)
+        ours = chassis_ref(db)
         assert row is not None and ours is not None
         if companion.joins is not (ours in row.additional_chassis):
             log.info("%s lport %s %s this additional chassis", *(

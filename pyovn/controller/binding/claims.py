@@ -72,7 +72,8 @@ class Claims:
         return min((at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now), default=NEVER)
 
     def _report(self, port: str) -> None:
-        row, known = self._db.get(sb.PortBinding, port), self._db.get(Contested, port)
+        row = self._db.get(sb.PortBinding, port)
+        known = self._db.get(Contested, port)
         holder = self._db.get(sb.Chassis, row.chassis) if row and row.chassis else None
         if row and holder and not known:
             self._db.feed([Fact(Contested, port, None, Contested(row.logical_port, holder.name))])

@@ -44,7 +44,8 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     Chassis of other availability zones are left out, because they do not know the group and would not answer. A new member waits
     for `ref_chassis`, because its sessions with the other members make them hand over the group's ports.
     """
-    group, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
+    group = db.get(sb.HAChassisGroup, ref)
+    ours = chassis_ref(db)
     if group is None or ours is None:
         return
     members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
@@ -112,9 +113,11 @@ def _taken_over(db: Engine, chassis: str) -> list[str]:
 
     Empty if this host is already the active gateway of all of them: waiting then helps nobody, and it needs the session to stay active.
     """
-    ours, groups = chassis_ref(db), []
+    ours = chassis_ref(db)
+    groups = []
     for group in SESSIONS(db, chassis):
-        order, ports = [member.chassis for member in members_of(db, group)], _ports_of(db, group)
+        order = [member.chassis for member in members_of(db, group)]
+        ports = _ports_of(db, group)
         if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL) is not None):
             groups.append(group)
     return [] if all(_is_bound_here(db, group) for group in groups) else groups
@@ -198,7 +201,9 @@ class Outages:
         self._deadlines: dict[str, float] = {}
 
     def follow(self, now: float) -> None:
-        db, facts, down = self._db, [], self._db.take(_DOWN)
+        db = self._db
+        facts = []
+        down = self._db.take(_DOWN)
         for name in down.lost:
             self._deadlines.pop(name, None)
             if outage := db.get(LastingOutage, name):
@@ -234,7 +239,8 @@ def leads(db: Engine, group: str) -> bool:
     If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active. Until
     a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only keeps the ports that it has.
     """
-    row, ours = db.get(sb.HAChassisGroup, group), chassis_ref(db)
+    row = db.get(sb.HAChassisGroup, group)
+    ours = chassis_ref(db)
     members = members_of(db, group)
     ranks = [rank for rank, member in enumerate(members) if member.chassis == ours]
     if row is None or not ranks:

@@ -58,7 +58,8 @@ def peer_of(db: Engine, ref: str) -> str | None:
 @query
 def leads_on(db: Engine, ref: str) -> bool:
     """Whether the datapath of this port's peer must be local when the port's own datapath is local."""
-    row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    peer = peer_of(db, ref)
     other = db.get(sb.PortBinding, peer) if peer else None
     if row is None or other is None:
         return False
@@ -69,7 +70,8 @@ def leads_on(db: Engine, ref: str) -> bool:
         return False
     if not (name := gateway_between(row, other)):
         return True
-    gateway, is_inward = db.get(sb.PortBinding, port_ref(db, name) or ""), PortOptions.chassis_redirect_port(other.options)
+    gateway = db.get(sb.PortBinding, port_ref(db, name) or "")
+    is_inward = PortOptions.chassis_redirect_port(other.options)
     # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all outgoing packets go to
     # the gateway chassis, so no other host needs the external network.
     return gateway is not None and (not (is_inward or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))

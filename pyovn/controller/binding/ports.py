@@ -142,7 +142,8 @@ def is_owner(db: Engine, ref: str) -> bool:
 @query
 def serves(db: Engine, ref: str) -> bool:
     """Whether this chassis is a member of the port's HA chassis group, either active or standby."""
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     group = db.get(sb.HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
     members = (db.get(sb.HAChassis, member) for member in group.ha_chassis) if group else ()
     return ours is not None and any(member and member.chassis == ours for member in members)
@@ -160,7 +161,8 @@ def is_seed(db: Engine, ref: str) -> bool:
 @query
 def bound_encap(db: Engine, ref: str) -> str | None:
     """The port's Encap: the one that its interface asks for with `encap-ip`, or the default one."""
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     chassis = db.get(sb.Chassis, ours) if ours else None
     if row is None or chassis is None or len(chassis.encaps) < 2:
         return None
@@ -186,7 +188,8 @@ class Binding(NamedTuple):
 
 
 def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     if row is None or ours is None:
         return
     if is_owner(db, ref):
@@ -263,7 +266,8 @@ class Marked(NamedTuple):
 
 
 def _is_bound_here(db: Engine, port: str | None) -> bool:
-    row, ours = db.get(sb.PortBinding, port) if port else None, chassis_ref(db)
+    row = db.get(sb.PortBinding, port) if port else None
+    ours = chassis_ref(db)
     return row is not None and ours is not None and has_port(row, ours)
 
 
@@ -296,7 +300,8 @@ class Claim(NamedTuple):
 
 
 def _claimed(db: Engine, ref: str) -> Iterator[Claim]:
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     if row is None or ours is None or not has_port(row, ours):
         return
     interface = ref if row.type == VIF and row.parent_port else interface_of(db, row.logical_port)

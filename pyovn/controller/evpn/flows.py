@@ -28,7 +28,8 @@ FIRST_CHOICE, LAST_CHOICE = 200, 20
 
 def _ends(db: Engine, vtep: Vtep) -> tuple[int, int] | None:
     """The tunnel's local and remote address; None if this host has no local address for the VTEP."""
-    ours, theirs = local_address(db, vtep.vni, vtep.version), ip_number(vtep.ip)
+    ours = local_address(db, vtep.vni, vtep.version)
+    theirs = ip_number(vtep.ip)
     return (ours, theirs[1]) if ours is not None and theirs else None
 
 
@@ -39,10 +40,13 @@ def _fields(version: int) -> tuple[str, str]:
 
 def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
     """The flows for packets from and to a VTEP, and for learning MAC addresses behind it."""
-    binding, ends = binding_of(db, vtep), _ends(db, vtep)
+    binding = binding_of(db, vtep)
+    ends = _ends(db, vtep)
     if binding is None or ends is None:
         return
-    (source, destination), (ours, theirs), cookie = _fields(vtep.version), ends, cookie_of(uuid_of(vtep))
+    source, destination = _fields(vtep.version)
+    ours, theirs = ends
+    cookie = cookie_of(uuid_of(vtep))
     arriving = Match.of({"in_port": binding.ofport, "tun_id": vtep.vni, source: theirs, destination: ours})
     set_inport = (put("metadata", binding.datapath_key, 0xFFFFFFFF), put(INPORT, binding.key))
     entry = (*set_inport, resubmit(OFTable.LEARN_REMOTE_FDB), resubmit(OFTable.INGRESS))
@@ -72,7 +76,8 @@ def broadcast_rules(db: Engine, vni: int) -> Iterator[Rule]:
     copies: dict[int, Actions] = {4: (), 6: ()}
     keys = set()
     for vtep in VTEPS(db, vni):
-        binding, ends = binding_of(db, vtep), _ends(db, vtep)
+        binding = binding_of(db, vtep)
+        ends = _ends(db, vtep)
         if binding is not None and ends is not None:
             source, destination = _fields(vtep.version)
             first = () if copies[vtep.version] else (put(source, ends[0]),)
@@ -91,7 +96,9 @@ def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
     """The flows for a remote MAC address that the routing daemon has reported. One of them keeps the address from being learned from
     packets.
     """
-    binding, mac, cookie = binding_behind(db, address), parse_mac(address.mac), cookie_of(uuid_of(address))
+    binding = binding_behind(db, address)
+    mac = parse_mac(address.mac)
+    cookie = cookie_of(uuid_of(address))
     if binding is None or mac is None:
         return
     there = Match.of({"metadata": binding.datapath_key, "eth_dst": mac})
@@ -102,7 +109,9 @@ def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
 
 def ip_rules(db: Engine, address: IpAddress) -> Iterator[Rule]:
     """The flows that let the routers attached to the logical switch resolve a remote IP address to its MAC address."""
-    mac, ip, cookie = parse_mac(address.mac), ip_number(address.ip), cookie_of(uuid_of(address))
+    mac = parse_mac(address.mac)
+    ip = ip_number(address.ip)
+    cookie = cookie_of(uuid_of(address))
     is_last = SwitchConfig.dynamic_routing_arp_prefer_local(config_of(db, address.vni))
     switch = switch_of(db, address.vni)
     if mac is None or ip is None or switch is None:

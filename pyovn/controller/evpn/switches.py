@@ -57,7 +57,8 @@ class LocalAddress(NamedTuple):
 def parse_local_address(text: str) -> LocalAddress | None:
     """Parse an element of `ovn-evpn-local-ip`, `[VNI-]IP`; None if it is invalid."""
     vni, dash, ip = text.rpartition("-")
-    address, number = ip_number(ip), whole_number(vni, -1)
+    address = ip_number(ip)
+    number = whole_number(vni, -1)
     if address is None or (dash and not 0 <= number < 1 << 24):
         return None
     return LocalAddress(number if dash else None, *address)

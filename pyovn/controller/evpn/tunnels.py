@@ -51,7 +51,8 @@ def _by_udp_port(db: Engine, ref: str) -> Iterator[tuple[int, int]]:
     if port is None or ref not in held_tunnels(db):
         return
     for interface in port.interfaces:
-        row, number = db.get(vswitch.Interface, interface), ofport(db, interface)
+        row = db.get(vswitch.Interface, interface)
+        number = ofport(db, interface)
         if row and number:
             yield whole_number(row.options.get(InterfaceOptions.dst_port, ""), VXLAN_PORT), number
 
@@ -63,7 +64,8 @@ TUNNELS = index((some(vswitch.Port, _is_tunnel), _by_udp_port))
 @query
 def evpn_tunnel_operations(db: Engine) -> tuple[Operation, ...]:
     """The operations that create, correct and delete tunnel ports to match `ovn-evpn-vxlan-ports`."""
-    bridge, prefix = integration_bridge(db), f"ovn{chassis_index(db) or ''}-evpn-"
+    bridge = integration_bridge(db)
+    prefix = f"ovn{chassis_index(db) or ''}-evpn-"
     if bridge is None or not chassis_ref(db):
         return ()
     ports = (udp_port(text) for text in listed(setting(db, HostIds.ovn_evpn_vxlan_ports)))

@@ -95,7 +95,8 @@ class Binding(NamedTuple):
 @query
 def binding_of(db: Engine, vtep: Vtep) -> Binding | None:
     """The binding of a VTEP. None until it has a port key."""
-    switch, key = switch_of(db, vtep.vni), db.get(PortKey, repr(vtep))
+    switch = switch_of(db, vtep.vni)
+    key = db.get(PortKey, repr(vtep))
     tunnels = [ofport for port in UDP_PORTS(db, vtep) for ofport in TUNNELS(db, port)]
     datapath = datapath_key(db, switch) if switch else None
     if key is None or datapath is None or not tunnels:

@@ -111,7 +111,8 @@ def chassis_index(db: Engine) -> str | None:
 
 def release_index(db: Engine) -> Iterator[Operation]:
     """The operation that releases the index of this ovn-controller, if it has one."""
-    ref, index = open_vswitch(db), chassis_index(db)
+    ref = open_vswitch(db)
+    index = chassis_index(db)
     if ref and index is not None:
         held = {f"{SwitchSettings.ovn_chassis_idx}{chassis_name(db)}": index}
         yield Mutate(vswitch.OpenvSwitch, by_uuid(ref), [Mutation("other_config", "delete", held)])

@@ -114,7 +114,8 @@ def holder_of(db: Engine, encap: Encapsulation) -> str | None:
     """The name of another chassis that has the same tunnel endpoint, or None. The database accepts two spellings of one IPv6 address. If
     it has both, each host keeps its own, because otherwise both would withdraw and register again without end.
     """
-    name, holders = chassis_name(db), _BY_ENDPOINT(db, (encap.type, canonical_ip(encap.ip)))
+    name = chassis_name(db)
+    holders = _BY_ENDPOINT(db, (encap.type, canonical_ip(encap.ip)))
     return None if (name, encap.ip) in holders else next((holder for holder, _ in holders if holder != name), None)
 
 
@@ -131,7 +132,8 @@ def chassis_operations(db: Engine) -> tuple[Operation, ...]:
     Nothing is created while the host has no name or no tunnel endpoint. If other chassis have all its endpoints, its rows are
     deleted.
     """
-    name, encaps = chassis_name(db), own_encapsulations(db)
+    name = chassis_name(db)
+    encaps = own_encapsulations(db)
     if not name or not encaps:
         return tuple(cleanup_operations(db)) if name and encapsulations(db) else ()
     ref = chassis_ref(db)
@@ -205,7 +207,8 @@ def acknowledge(private: sb.ChassisPrivate, nb_cfg: int, wall_ms: int) -> Operat
 
 def cleanup_operations(db: Engine) -> Iterator[Operation]:
     """The operations that delete this host's Chassis and Chassis_Private rows."""
-    ref, private = chassis_ref(db), private_ref(db)
+    ref = chassis_ref(db)
+    private = private_ref(db)
     if ref:
         yield Delete(sb.Chassis, by_uuid(ref))
     if private:

@@ -39,7 +39,8 @@ log = logging.getLogger("ct_zone")
 PREFIX = BridgeIds.ct_zone
 SHARED = 0
 """The zone in which the host tracks its own connections: assigned only on request, and never flushed."""
-FIRST, LAST = 1, 65535
+FIRST = 1
+LAST = 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
 """The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has a zone wherever
 its logical switch is local, and a localport wherever it is plugged in.
@@ -170,14 +171,17 @@ class CtZones:
         if chassis is None:
             return set()
         if (chassis, reconnections) != (self._chassis, self._reconnections):
-            self._chassis, self._reconnections = chassis, reconnections
+            self._chassis = chassis
+            self._reconnections = reconnections
             self.grace.suspect(self.of, now)
-        span, spared = zone_range(self._db), self.grace.zones
+        span = zone_range(self._db)
+        spared = self.grace.zones
         is_changed = any(self._db.take(USERS)) or span != self._span
         self.grace.spare(self._unused() if is_changed else spared, now, is_loading=is_loading)
         if not is_changed and spared == self.grace.zones:
             return set()
-        before, self._span = self.of, span
+        before = self.of
+        self._span = span
         self.of = arrange(before, (*self._db.items(USERS), *starmap(User, self.grace.zones.items())), span)
         self._stored, self._uses_shared = {}, SHARED in self.of.values()
         for name in sorted({name for name, _ in before.items() ^ self.of.items()}):
@@ -193,7 +197,8 @@ class CtZones:
         """The operations that store the conntrack zones in the bridge's `external_ids`. Zones in `stale` still await their flush and
         are left out.
         """
-        held, is_private = bridge.external_ids, self._uses_shared and has_own_conntrack(self._db)
+        held = bridge.external_ids
+        is_private = self._uses_shared and has_own_conntrack(self._db)
         if is_private and not self._has_logged:
             log.info("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
         self._has_logged = is_private

@@ -68,7 +68,8 @@ def common_type(db: Engine, ref: str) -> str | None:
 @query
 def wanted_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:
     """The tunnels to a chassis: one for each pair of addresses, with the best common type."""
-    row, best = db.get(sb.Chassis, ref), common_type(db, ref)
+    row = db.get(sb.Chassis, ref)
+    best = common_type(db, ref)
     if row is None or not is_neighbor(db, ref) or shares_tunnels(db):
         return
     for encap in (db.get(sb.Encap, encap) for encap in row.encaps):
@@ -187,7 +188,9 @@ SURPLUS = each((vswitch.Port, _surplus))
 
 
 def _stray(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    port, ours, index_of_ours = db.get(vswitch.Port, ref), integration_bridge(db), chassis_index(db)
+    port = db.get(vswitch.Port, ref)
+    ours = integration_bridge(db)
+    index_of_ours = chassis_index(db)
     if port and ours and index_of_ours is not None and KEY in port.external_ids and port.name.startswith(f"ovn{index_of_ours}-"):
         yield from ((bridge, ref) for bridge in db.find(vswitch.Bridge, "ports", ref) if bridge != ours)
 
@@ -231,7 +234,8 @@ def tunnel_operations(db: Engine) -> list[Operation]:
     for interface, tunnel in db.items(OUTDATED):
         row = db.get(vswitch.Interface, interface)
         operations += [Update(vswitch.Interface, by_uuid(interface), tunnel.columns(row.other_config))] if row else []
-    added, gone = tuple(Named(f"tunnel{number}") for number in range(len(missing))), tuple(db.items(SURPLUS))
+    added = tuple(Named(f"tunnel{number}") for number in range(len(missing)))
+    gone = tuple(db.items(SURPLUS))
     changes = [Mutation("ports", kind, refs) for kind, refs in (("delete", gone), ("insert", added)) if refs]
     if changes:
         operations.append(Mutate(vswitch.Bridge, by_uuid(bridge), changes))
@@ -240,7 +244,8 @@ def tunnel_operations(db: Engine) -> list[Operation]:
 
 def _clear_old(db: Engine) -> Iterator[Operation]:
     for bridge, ref in db.items(STRAY):
-        row, port = db.get(vswitch.Bridge, bridge), db.get(vswitch.Port, ref)
+        row = db.get(vswitch.Bridge, bridge)
+        port = db.get(vswitch.Port, ref)
         if row and port:
             log.debug('Clearing old tunnel port "%s" (%s) from bridge "%s".', port.name, port.external_ids[KEY], row.name)
             yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (ref,))])

@@ -28,7 +28,8 @@ def max_prefixes(schema: DatabaseSchema | None) -> int:
 @query
 def flow_table_operations(db: Engine) -> tuple[Operation, ...]:
     """The operations that point all tables of the bridge at one Flow_Table row with `PREFIXES`."""
-    ref, database = integration_bridge(db), db.get(HostDatabase, HOST_DATABASE)
+    ref = integration_bridge(db)
+    database = db.get(HostDatabase, HOST_DATABASE)
     bridge = db.get(vswitch.Bridge, ref) if ref else None
     wanted = PREFIXES[: database.max_prefixes] if database else ()
     if bridge is None or not wanted:

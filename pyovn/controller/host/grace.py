@@ -59,7 +59,8 @@ class Grace:
 
         Rows may be missing for a while after the Chassis row is recreated or the southbound database reconnects.
         """
-        self._suspects, self._suspects_until = set(users), now + GRACE_S
+        self._suspects = set(users)
+        self._suspects_until = now + GRACE_S
 
     def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
         """Choose the unused zones to keep, and store them in `zones`."""

@@ -94,7 +94,8 @@ def _tunnels(db: Engine, ref: str) -> Iterator[Tunnel]:
     if port is None or ends is None or integration_bridge(db) not in db.find(vswitch.Bridge, "ports", ref):
         return
     for interface in port.interfaces:
-        row, number = db.get(vswitch.Interface, interface), ofport(db, interface)
+        row = db.get(vswitch.Interface, interface)
+        number = ofport(db, interface)
         if row and number:
             yield Tunnel(*ends, VTEP if InterfaceConfig.is_vtep(row.other_config) else row.type, number)
 

@@ -18,8 +18,10 @@ from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions, MirrorIds, PortIds
 
 OWNED = {MirrorIds.ovn_owned: "true"}
-LOCAL, LOGICAL = "local", "lport"
-FROM, TO = ("from-lport", "both"), ("to-lport", "both")
+LOCAL = "local"
+LOGICAL = "lport"
+FROM = ("from-lport", "both")
+TO = ("to-lport", "both")
 
 
 def _is_mirrored(row: sb.PortBinding) -> bool:
@@ -59,7 +61,8 @@ def _sink(db: Engine, name: str) -> str | None:
 
 
 def _wanted(db: Engine, ref: str) -> Iterator[Wanted]:
-    row, ports = db.get(sb.Mirror, ref), ATTACHED(db, ref)
+    row = db.get(sb.Mirror, ref)
+    ports = ATTACHED(db, ref)
     if row is None or not ports or row.type == LOGICAL:
         return
     sources, targets = (ports if row.filter in filters else () for filters in (FROM, TO))
@@ -89,7 +92,8 @@ class Held(NamedTuple):
 
 
 def _held(db: Engine, ref: str) -> Iterator[tuple[str, Held]]:
-    row, bridge = db.get(vswitch.Mirror, ref), integration_bridge(db)
+    row = db.get(vswitch.Mirror, ref)
+    bridge = integration_bridge(db)
     if row and bridge in db.find(vswitch.Bridge, "mirrors", ref) and MirrorIds.ovn_owned(row.external_ids):
         output = db.get(vswitch.Port, row.output_port) if row.output_port else None
         is_made = output is not None and PortIds.ovn_owned(output.external_ids)
@@ -137,7 +141,8 @@ class Outdated(NamedTuple):
 
 def _outdated(db: Engine, wanted: Wanted) -> Iterator[Outdated]:
     for held in HELD(db, wanted.name):
-        row, port = db.get(vswitch.Mirror, held.mirror), db.get(vswitch.Port, held.tunnel) if held.tunnel else None
+        row = db.get(vswitch.Mirror, held.mirror)
+        port = db.get(vswitch.Port, held.tunnel) if held.tunnel else None
         columns = [("select_src_port", wanted.sources), ("select_dst_port", wanted.targets)]
         wanted_columns: list[tuple[str, object]] = [*columns, *((("output_port", wanted.output),) if wanted.output else ())]
         if row and any(getattr(row, name) != value for name, value in wanted_columns):
@@ -169,7 +174,8 @@ def mirror_operations(db: Engine) -> Iterator[Operation]:
 def _new(bridge: str, wanted: Wanted, number: int) -> Iterator[Operation]:
     output: str = wanted.output or Named(f"mirrorport{number}")
     if wanted.output is None:
-        interface, name = Named(f"mirrorinterface{number}"), f"ovn-{wanted.name}"
+        interface = Named(f"mirrorinterface{number}")
+        name = f"ovn-{wanted.name}"
         yield Insert(vswitch.Interface, {"name": name, "type": wanted.tunnel, "options": dict(wanted.options)}, uuid_name=interface)
         yield Insert(vswitch.Port, {"name": name, "interfaces": (interface,), "external_ids": OWNED}, uuid_name=output)
         yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "insert", (output,))])

@@ -122,10 +122,15 @@ class Ownership:
 
     def follow(self, now: float, *, is_connected: bool) -> None:
         """Update the election from the rows. Without a connection no rival can answer, so the election restarts afterwards."""
-        rows, name = registered(self._db), chassis_name(self._db)
+        rows = registered(self._db)
+        name = chassis_name(self._db)
         self._vacant_at = min(self._vacant_at, now + VACANCY_S) if self.has_lost and rows is None and is_connected else NEVER
         if name != self._name or now >= self._vacant_at:
-            self._name, self._own, self._is_holder, self.has_lost, self._ends = name, set(), False, False, NEVER
+            self._name = name
+            self._own = set()
+            self._is_holder = False
+            self.has_lost = False
+            self._ends = NEVER
         self._own.add(this_machine(self._db))
         if rows is None or not is_connected:
             self._ends = NEVER
@@ -140,7 +145,8 @@ class Ownership:
         # A row without a hostname, as `ovn-sbctl chassis-add` creates it, belongs to no other machine, so treat it as this host's.
         is_own = not rows.machine.hostname or any(map(rows.machine.resembles, self._own))
         if is_own and self._leftover:
-            self._leftover, self._took_over_at = None, now
+            self._leftover = None
+            self._took_over_at = now
         if not is_own and now < self._took_over_at + ELECTION_S:
             self._lose(str(rows.machine))
             return
@@ -156,14 +162,16 @@ class Ownership:
     def released(self, port: str, now: float) -> None:
         """Record that this host has released a port that was bound to its chassis."""
         if now > self._releases_since + ELECTION_S:
-            self._releases, self._releases_since = Counter(), now
+            self._releases = Counter()
+            self._releases_since = now
         self._releases[port] += 1
         if self._releases[port] >= MAX_RELEASES and (rows := registered(self._db)):
             self._begin(rows, now)
 
     def _begin(self, rows: Registered, now: float) -> None:
         if self._ends == NEVER:
-            self._ends, self._stale = now + ELECTION_S, set(rows.candidates)
+            self._ends = now + ELECTION_S
+            self._stale = set(rows.candidates)
             self._elections += 1
 
     def _count(self, rows: Registered, now: float) -> None:
@@ -182,10 +190,16 @@ class Ownership:
         if not self._is_holder:
             log.info("taking over the chassis %s from %s, which does not answer", self._name, rows.machine)
             self._leftover = rows.machine
-        self._is_holder, self._ends, self._stale = True, NEVER, set(rows.candidates)
+        self._is_holder = True
+        self._ends = NEVER
+        self._stale = set(rows.candidates)
 
     def _lose(self, winner: str) -> None:
-        self.rival, self.has_lost, self._ends, self._stale, self._took_over_at = winner, True, NEVER, set(), -NEVER
+        self.rival = winner
+        self.has_lost = True
+        self._ends = NEVER
+        self._stale = set()
+        self._took_over_at = -NEVER
         log.error("%s", self.explanation())
 
     def explanation(self) -> str:

@@ -41,13 +41,15 @@ def bridge_of(db: Engine, network: str) -> str | None:
 
 
 def _wanted(db: Engine, ref: str) -> Iterator[Half]:
-    row, integration = db.get(sb.PortBinding, ref), integration_bridge(db)
+    row = db.get(sb.PortBinding, ref)
+    integration = integration_bridge(db)
     if row is None or row.type not in KEYS or integration is None:
         return
     matters = is_local(db, row.datapath) if row.type == "localnet" else is_here(db, ref)
     bridge = bridge_of(db, PortOptions.network_name(row.options)) if matters else None
     if bridge is not None:
-        inner, outer = f"patch-{bridge_name(db)}-to-{row.logical_port}", f"patch-{row.logical_port}-to-{bridge_name(db)}"
+        inner = f"patch-{bridge_name(db)}-to-{row.logical_port}"
+        outer = f"patch-{row.logical_port}-to-{bridge_name(db)}"
         yield Half(inner, outer, integration, KEYS[row.type], row.logical_port)
         yield Half(outer, inner, bridge, KEYS[row.type], row.logical_port)
 
@@ -96,7 +98,8 @@ def _peers(db: Engine, port: vswitch.Port) -> list[vswitch.Port]:
 
 
 def _surplus(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    port, integration = db.get(vswitch.Port, ref), integration_bridge(db)
+    port = db.get(vswitch.Port, ref)
+    integration = integration_bridge(db)
     if port and integration and any(key in port.external_ids for key in MARKS) and _is_of(db, port, integration):
         for end in (port, *(peer for peer in _peers(db, port) if port in _peers(db, peer))):
             wanted = {half.bridge for half in WANTED_BY_NAME(db, end.name)}
@@ -116,7 +119,8 @@ def patch_operations(db: Engine) -> list[Operation]:
         row = db.get(vswitch.Port, ref)
         operations += [set_keys(vswitch.Port, ref, "external_ids", row.external_ids, {half.key: half.logical_port})] if row else []
     for number, half in enumerate(sorted(db.items(MISSING))):
-        port, interface = Named(f"patch{number}"), Named(f"half{number}")
+        port = Named(f"patch{number}")
+        interface = Named(f"half{number}")
         columns = {"name": half.name, "type": "patch", "options": {InterfaceOptions.peer: half.peer}}
         operations.append(Insert(vswitch.Interface, columns, uuid_name=interface))
         columns = {"name": half.name, "interfaces": (interface,), "external_ids": {half.key: half.logical_port}}

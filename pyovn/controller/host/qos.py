@@ -109,12 +109,14 @@ def _is_ours(row: vswitch.QoS) -> bool:
 
 def _outdated(db: Engine, ref: str) -> Iterator[Edit]:
     """The queues of ovn-controller's QoS rows that are missing, changed or not needed."""
-    row, port = db.get(vswitch.QoS, ref), next(iter(db.find(vswitch.Port, "qos", ref)), "")
+    row = db.get(vswitch.QoS, ref)
+    port = next(iter(db.find(vswitch.Port, "qos", ref)), "")
     if row is None:
         return
     missing = {wanted.number: wanted for wanted in QUEUES(db, port)}
     for number, held in row.queues.items():
-        queue, wanted = db.get(vswitch.Queue, held), missing.pop(number, None)
+        queue = db.get(vswitch.Queue, held)
+        wanted = missing.pop(number, None)
         if queue and wanted is None and QueueIds.ovn_port in queue.external_ids:
             yield Edit(port, ref, held, None, number)
         elif queue and wanted and {"other_config": queue.other_config, "external_ids": queue.external_ids} != wanted.columns:

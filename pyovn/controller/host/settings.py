@@ -107,7 +107,8 @@ class Encapsulation(NamedTuple):
 @query
 def encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
     """This host's tunnel endpoints: each supported type in `ovn-encap-type` at each address in `ovn-encap-ip`."""
-    ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
+    ips = listed(setting(db, HostIds.ovn_encap_ip))
+    types = listed(setting(db, HostIds.ovn_encap_type))
     options: dict[str, str] = {EncapOptions.csum: (setting(db, HostIds.ovn_encap_csum) or "true")}
     default = setting(db, HostIds.ovn_encap_ip_default)
     encaps = []

@@ -22,10 +22,20 @@ from pyovn.runtime.linux.netlink import CREATE, DUMP, LINKS, NEIGHBORS, REPLACE,
 
 log = logging.getLogger("neighbor_exchange_netlink")
 
-_NEW, _DELETE, _GET = 28, 29, 30
-_NEIGHBOR, _NUMBER, _PORT = struct.Struct("=BxHiHBB"), struct.Struct("=I"), struct.Struct("!H")
-_DESTINATION, _MAC, _VLAN_ID, _UDP_PORT, _DEVICE, _SOURCE_VNI = 1, 2, 5, 6, 8, 11
-_STATIC, _PERMANENT = 0x40, 0x80
+_NEW = 28
+_DELETE = 29
+_GET = 30
+_NEIGHBOR = struct.Struct("=BxHiHBB")
+_NUMBER = struct.Struct("=I")
+_PORT = struct.Struct("!H")
+_DESTINATION = 1
+_MAC = 2
+_VLAN_ID = 5
+_UDP_PORT = 6
+_DEVICE = 8
+_SOURCE_VNI = 11
+_STATIC = 0x40
+_PERMANENT = 0x80
 _LEARNED_ELSEWHERE = 0x10
 _FAMILIES = {Family.FDB: 7, Family.IPV4: socket.AF_INET, Family.IPV6: socket.AF_INET6}
 
@@ -71,7 +81,8 @@ class NeighborTables:
         """Write the wanted addresses. Returns the changes to other programs' entries, with None as the value of a removed entry, or None if
         nothing has changed.
         """
-        tables, news = frozenset(wanted), self._watch.news()
+        tables = frozenset(wanted)
+        news = self._watch.news()
         if tables == self._tables and news is not None and not self._concerns(news):
             return None
         wanted_keys = {(table.family, table.device) for table in tables}
@@ -81,7 +92,8 @@ class NeighborTables:
         foreign = {neighbor for table in sorted(tables) for neighbor in self._update(table)}
         changed: dict[str, Neighbor | None] = {repr(neighbor): None for neighbor in self._foreign - foreign}
         changed.update((repr(neighbor), neighbor) for neighbor in foreign - self._foreign)
-        self._tables, self._foreign = tables, foreign
+        self._tables = tables
+        self._foreign = foreign
         return changed
 
     def close(self) -> None:
@@ -130,12 +142,14 @@ class NeighborTables:
         try:
             self._netlink.request(kind, header + body, CREATE | REPLACE if kind == _NEW else 0)
         except OSError as error:
-            what, reason = "add" if kind == _NEW else "delete", os.strerror(error.errno or 0)
+            what = "add" if kind == _NEW else "delete"
+            reason = os.strerror(error.errno or 0)
             log.warning("Unable to %s neighbor %s of %s: %s", what, f"{entry.mac} {entry.ip}".strip(), table.device, reason)
 
 
 def _entry(state: int, flags: int, attrs: dict[int, bytes]) -> Entry:
-    mac, ip = attrs.get(_MAC, b""), attrs.get(_DESTINATION, b"")
+    mac = attrs.get(_MAC, b"")
+    ip = attrs.get(_DESTINATION, b"")
     port = _PORT.unpack(attrs[_UDP_PORT])[0] if len(attrs.get(_UDP_PORT, b"")) == 2 else 0
     vni = _NUMBER.unpack(attrs[_SOURCE_VNI])[0] if len(attrs.get(_SOURCE_VNI, b"")) == 4 else None
     mac_shown = format_mac(int.from_bytes(mac, "big")) if len(mac) == 6 else ""

@@ -11,13 +11,25 @@ from typing import NamedTuple
 from pyovn.controller.routing import Route
 from pyovn.runtime.linux.netlink import attribute, attributes
 
-NEW_ROUTE, DELETE_ROUTE, GET_ROUTE = 24, 25, 26
+NEW_ROUTE = 24
+DELETE_ROUTE = 25
+GET_ROUTE = 26
 OVN, STATIC = 84, 4
 """Route protocol numbers (rt_protos). OVN marks its routes with 84; routing daemons use numbers above `STATIC`."""
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
-_ROUTE, _NEXT_HOP, _NUMBER = struct.Struct("=BBBBBBBBI"), struct.Struct("=HBBi"), struct.Struct("=I")
-_DESTINATION, _DEVICE, _GATEWAY, _METRIC, _SEVERAL, _TABLE, _VIA, _NEXT_HOP_ID = 1, 4, 5, 6, 9, 15, 18, 30
-_UNICAST, _BLACKHOLE = 1, 6
+_ROUTE = struct.Struct("=BBBBBBBBI")
+_NEXT_HOP = struct.Struct("=HBBi")
+_NUMBER = struct.Struct("=I")
+_DESTINATION = 1
+_DEVICE = 4
+_GATEWAY = 5
+_METRIC = 6
+_SEVERAL = 9
+_TABLE = 15
+_VIA = 18
+_NEXT_HOP_ID = 30
+_UNICAST = 1
+_BLACKHOLE = 6
 
 
 class Place(NamedTuple):
@@ -56,7 +68,8 @@ def decode(body: bytes) -> tuple[Place, Entry]:
 def _hops(attrs: dict[int, bytes]) -> Iterator[tuple[str, int]]:
     if _DEVICE in attrs or _GATEWAY in attrs or _VIA in attrs:
         yield _address(attrs), _NUMBER.unpack(attrs.get(_DEVICE, bytes(4)))[0]
-    several, at = attrs.get(_SEVERAL, b""), 0
+    several = attrs.get(_SEVERAL, b"")
+    at = 0
     while at + _NEXT_HOP.size <= len(several):
         size, _, _, index = _NEXT_HOP.unpack_from(several, at)
         yield _address(dict(attributes(several[at + _NEXT_HOP.size : at + size]))), index
@@ -74,11 +87,13 @@ def dump_request(family: int, table: int) -> bytes:
 
 def encode(table: int, route: Route) -> bytes:
     """The body of a request to add or delete one of OVN's routes."""
-    prefix, kind = ip_network(route.prefix), _BLACKHOLE
+    prefix = ip_network(route.prefix)
+    kind = _BLACKHOLE
     body = attribute(_TABLE, _NUMBER.pack(table)) + attribute(_METRIC, _NUMBER.pack(route.metric))
     body += attribute(_DESTINATION, prefix.network_address.packed)
     if route.next_hop:
-        hop, kind = ip_address(route.next_hop), _UNICAST
+        hop = ip_address(route.next_hop)
+        kind = _UNICAST
         other = struct.pack("=H", FAMILIES[hop.version]) + hop.packed
         body += attribute(_GATEWAY, hop.packed) if hop.version == prefix.version else attribute(_VIA, other)
     return _ROUTE.pack(FAMILIES[prefix.version], prefix.prefixlen, 0, 0, 0, OVN, 0, kind, 0) + body

@@ -29,7 +29,10 @@ log = logging.getLogger("route_exchange_netlink")
 _GROUPS = netlink.IPV4_ROUTES | netlink.IPV6_ROUTES | netlink.LINKS | netlink.IPV4_ADDRESSES | netlink.IPV6_ADDRESSES | netlink.NEXTHOPS
 _BUFFER_SIZE = 8 << 20
 """Room for the notifications of some thousand routes."""
-_NEW_ADDRESS, _DELETE_ADDRESS, _NEW_NEXT_HOP, _DELETE_NEXT_HOP = 20, 21, 104, 105
+_NEW_ADDRESS = 20
+_DELETE_ADDRESS = 21
+_NEW_NEXT_HOP = 104
+_DELETE_NEXT_HOP = 105
 _NUMBER = struct.Struct("=I")
 _VRF_TABLE = _NEXT_HOP_ID = 1
 _LOOPBACK = 1
@@ -149,15 +152,18 @@ class RouteTables:
                 copy.changed.update(copy.entries if is_renamed else ())
 
     def _synchronize(self, table: Table) -> None:
-        copy, before = self._copies[table.number], self._tables.get(table.number)
+        copy = self._copies[table.number]
+        before = self._tables.get(table.number)
         if copy.is_doubtful:
             self._read(table.number, copy)
         if not copy.needs_writing and table == before:
             return
-        wanted, refused = set(table.routes), set()
+        wanted = set(table.routes)
+        refused = set()
         for kind, routes in ((DELETE_ROUTE, copy.ours - wanted), (NEW_ROUTE, wanted - copy.ours)):
             refused |= {route for route in sorted(routes) if not self._change_route(kind, table.number, route, route in copy.refused)}
-        copy.needs_writing, copy.refused = False, refused
+        copy.needs_writing = False
+        copy.refused = refused
 
     def _read(self, number: int, copy: _Copy) -> None:
         # Linux announces a device's change before it deletes the routes. This request waits for the lock that it holds meanwhile.
@@ -213,7 +219,8 @@ class RouteTables:
         try:
             self._netlink.request(kind, messages.encode(number, route), CREATE | EXCLUSIVE if kind == NEW_ROUTE else 0)
         except OSError as error:
-            what, hop = "Add" if kind == NEW_ROUTE else "Delete", route.next_hop or "(blackhole)"
+            what = "Add" if kind == NEW_ROUTE else "Delete"
+            hop = route.next_hop or "(blackhole)"
             if not is_logged:
                 log.warning("%s route table_id=%d dst=%s nexthop=%s failed: %s", what, number, route.prefix, hop, error.strerror)
             return False

@@ -78,7 +78,8 @@ def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
 
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
     """The OpenFlow flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not fit."""
-    (rule, gap), member = pattern, parse_member(text)
+    rule, gap = pattern
+    member = parse_member(text)
     # Skip a member of the wrong width: while a set changes its address family, its old members may meet the new flows.
     if member is None or member.format.value != gap.symbol.bits:
         return ()

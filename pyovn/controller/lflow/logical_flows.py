@@ -200,7 +200,8 @@ def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: s
     Large address sets are replaced by placeholders where the expression allows it. Returns the OpenFlow matches and a `Gap` for each
     placeholder.
     """
-    placeholders, names = stand_ins(db, match), SET_NAMES.findall(match)
+    placeholders = stand_ins(db, match)
+    names = SET_NAMES.findall(match)
     while True:
         expression = parse_match(match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols))
         if needs is not None:
@@ -213,7 +214,8 @@ def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: s
         if len(by_set) < len(placeholders):
             placeholders = list(by_set)
             continue
-        compiled, gaps = compile_match(expression, lookups), [gap for set_gaps in by_set.values() for gap in set_gaps]
+        compiled = compile_match(expression, lookups)
+        gaps = [gap for set_gaps in by_set.values() for gap in set_gaps]
         if are_apart(compiled, gaps):
             return compiled, gaps
         placeholders.pop()
@@ -225,7 +227,8 @@ def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
 
 
 def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
-    text, pipeline = expanded(db, row.actions), _PIPELINES[row.pipeline]
+    text = expanded(db, row.actions)
+    pipeline = _PIPELINES[row.pipeline]
     if "put_dhcp" in text and any(published := published_options(db)):
         return read_with_options(text, pipeline, row.table_id, published)
     return read_statements(text, pipeline, row.table_id)
@@ -285,7 +288,8 @@ def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: 
 
 def unusable_flows(db: Engine) -> list[str]:
     """A line for each logical flow that this host has had to leave out. A host need not have the template variables of the others."""
-    unusable, lines = allocators(db).unusable, []
+    unusable = allocators(db).unusable
+    lines = []
     for ref, error in list(unusable.items()):
         row = db.get(sb.LogicalFlow, ref)
         if row is None:
@@ -305,7 +309,8 @@ def own_rules(db: Engine, ref: str) -> Iterable[Rule]:
 
 def item_rules(db: Engine, item: Item) -> Iterable[Rule]:
     """The OpenFlow flows of a group's logical flow on one datapath."""
-    row, where = db.get(sb.LogicalFlow, item.flow), place(db, item.datapath)
+    row = db.get(sb.LogicalFlow, item.flow)
+    where = place(db, item.datapath)
     return _flow_rules(db, row, where, (where.metadata,)) if row and where else ()
 
 

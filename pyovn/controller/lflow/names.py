@@ -104,7 +104,8 @@ def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...]:
 
 def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
     """The address sets and port groups that `match` names. The southbound database has a Port_Group row for each group and datapath."""
-    sets, groups = SET_NAMES.findall(match), PORT_GROUP_NAMES.findall(match)
+    sets = SET_NAMES.findall(match)
+    groups = PORT_GROUP_NAMES.findall(match)
     if not sets and not groups:
         return NO_SCOPE
     key = datapath_key(db, datapath) if groups else None

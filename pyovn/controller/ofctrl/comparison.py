@@ -25,8 +25,10 @@ class Comparison:
 
     def __init__(self, switch: Switch, channel: Channel) -> None:
         self.result: dict[str, object] | None = None
-        self._switch, self._channel = switch, channel
-        self._update, self._skipped = switch.mark(), channel.skipped
+        self._switch = switch
+        self._channel = channel
+        self._update = switch.mark()
+        self._skipped = channel.skipped
         self._epoch: int | None = None
         """The session in which the flows have been requested."""
         self._missing = set(switch.desired.rules)
@@ -35,7 +37,8 @@ class Comparison:
 
     def advance(self) -> bool:
         """Request the flows once the earlier updates are confirmed, or compare those that have arrived. Returns whether it has sent."""
-        switch, channel = self._switch, self._channel
+        switch = self._switch
+        channel = self._channel
         if not switch.connected or switch.desired.touched is None:
             self.end({"error": "ovn-controller has not installed its flows"})
         elif self._epoch is None:
@@ -52,8 +55,10 @@ class Comparison:
         return False
 
     def end(self, result: dict[str, object]) -> None:
-        self.result, self._switch.desired.touched = result, None
-        self._missing, self._unexpected = set(), {}
+        self.result = result
+        self._switch.desired.touched = None
+        self._missing = set()
+        self._unexpected = {}
 
     def _compare(self, reply: FlowStatsReply) -> None:
         for flow in reply.flows:

@@ -39,7 +39,8 @@ class Desired(Struct):
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
     """Add the `gained` flows to `desired` and remove the `lost` ones, recording the old content of each changed key."""
-    rules, changed = desired.rules, desired.changed
+    rules = desired.rules
+    changed = desired.changed
     for rule in lost:
         key = RuleKey(rule.table, rule.priority, rule.match)
         held = rules[key]
@@ -65,7 +66,8 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
         if isinstance(known, Rule):
             known = rules[key] = {known: 1}
         if not _is_part(rule) and any(other.actions != rule.actions for other in known):
-            desired.shared[key], desired.reshared[key] = known, None
+            desired.shared[key] = known
+            desired.reshared[key] = None
         known[rule] = known.get(rule, 0) + 1
 
 
@@ -90,7 +92,8 @@ def _is_part(rule: Rule) -> bool:
 
 def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
     """The keys that changed since the last call, with their old content."""
-    changed, desired.changed = desired.changed or {}, {}
+    changed = desired.changed or {}
+    desired.changed = {}
     if desired.touched is not None:
         desired.touched.update(changed)
     return changed

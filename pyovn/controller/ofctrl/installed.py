@@ -58,7 +58,8 @@ from pyovn.openflow.message import (
 )
 from pyovn.packet.address import format_ipv4, format_ipv6
 
-log, packet_log = logging.getLogger("ofctrl"), logging.getLogger("pinctrl")
+log = logging.getLogger("ofctrl")
+packet_log = logging.getLogger("pinctrl")
 
 REPLACED = counter("lflow_run")
 """Counts the updates that sent or compared all flows rather than only the changes."""
@@ -118,7 +119,8 @@ class Switch:
         """ovs-vswitchd has answered a `probe` that was sent at this time."""
         self._probe: tuple[int, float] | None = None
         """The transaction id and the time of the probe that awaits its answer."""
-        self._group, self._meter = group, meter
+        self._group = group
+        self._meter = meter
         self._epoch = 0
         self._sent = 0
         self._barriers: dict[int, int] = {}
@@ -194,7 +196,8 @@ class Switch:
 
     def _put_meter(self, number: int) -> None:
         """Add or modify a meter in the bridge, or delete it if the southbound database no longer defines it."""
-        wanted, is_there = self._meter(number), number in self._limiting
+        wanted = self._meter(number)
+        is_there = number in self._limiting
         if wanted.bands:
             self._send_message(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
             self._limiting.add(number)
@@ -213,7 +216,8 @@ class Switch:
         hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
         hidden += [content.actions for content in self._refused.values() if content]
         named = {group_or_meter for actions in hidden for group_or_meter in _numbers(actions)}
-        unused, self.unnamed = [group_or_meter for group_or_meter in self.unnamed if group_or_meter not in named], []
+        unused = [group_or_meter for group_or_meter in self.unnamed if group_or_meter not in named]
+        self.unnamed = []
         return unused
 
     def mark(self) -> int:
@@ -290,7 +294,9 @@ class Switch:
     def listen(self, now: float) -> None:
         """Process OpenFlow messages from ovs-vswitchd."""
         if not self.channel.connected:
-            self.phase, self._epoch, self._sending = Phase.DOWN, 0, None
+            self.phase = Phase.DOWN
+            self._epoch = 0
+            self._sending = None
         elif self.channel.epoch != self._epoch:
             self._begin()
         elif self.phase is Phase.DOWN:
@@ -303,7 +309,8 @@ class Switch:
         """Send the changes, or all flows in a new session or after a refusal. A large update is sent one part at a time."""
         self._sending = self._sending or self._next_update(now)
         if self._sending is not None and next(self._sending, "done"):
-            self._sending, self._is_first = None, False
+            self._sending = None
+            self._is_first = False
 
     def _next_update(self, now: float) -> Iterator[None] | None:
         if self.phase is Phase.READY and self._has_flows:
@@ -326,10 +333,15 @@ class Switch:
 
     def _begin(self) -> None:
         self.phase, self._epoch = Phase.OPTIONS, self.channel.epoch
-        self._sending, self._survey, self._has_flows = None, None, False
+        self._sending = None
+        self._survey = None
+        self._has_flows = False
         self._probe = None
-        self._barriers, self._unconfirmed, self._refused = {}, {}, {}
-        self._retry_at, self._retry_s = NEVER, RETRY_S
+        self._barriers = {}
+        self._unconfirmed = {}
+        self._refused = {}
+        self._retry_at = NEVER
+        self._retry_s = RETRY_S
         packet_log.info("connected to the switch")
         # Set `miss_send_len` and the packet-in format. Otherwise no packet-ins arrive, or they lack userdata.
         self._send_message(SetConfig(miss_send_len=0xFFFF))
@@ -372,7 +384,10 @@ class Switch:
         if not failed:
             return
         # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as refused.
-        is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
+        is_first = self.phase is Phase.SYNCED
+        self.phase = Phase.READY
+        self._unconfirmed = failed
+        self._barriers = {}
         if difference := next(iter(failed.values()))[xid]:
             key, _, content = difference
             log.warning("skipping a flow that the switch refused: table=%d,priority=%d,%s", key.table, key.priority, key.match)
@@ -398,10 +413,17 @@ class Switch:
         """
         REPLACED.count += 1
         take_changed(self.desired)
-        self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
-        self.stale, self.desired.touched = dict.fromkeys(self.stale), None
+        self._groups = {}
+        self._meters = {}
+        self._limiting = set()
+        self._unconfirmed = {}
+        self.stale = dict.fromkeys(self.stale)
+        self.desired.touched = None
         self.ended |= dict.fromkeys(self._ending)
-        self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
+        self.phase = Phase.SYNCED
+        self._retry_at = NEVER
+        self._is_first = True
+        self._repeats = False
         wanted = ((key, None, content) for key, content in self._accepted())
         if survey is None:
             log.debug("clearing all flows")
@@ -415,7 +437,8 @@ class Switch:
             len(self.desired.rules),
             len(survey.surplus),
         )
-        self._survey, self._limiting = None, set(survey.meters)
+        self._survey = None
+        self._limiting = set(survey.meters)
         self._obsolete += survey.surplus
         # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would remove the new
         # flow.
@@ -427,7 +450,8 @@ class Switch:
         survey: Survey | None = None,
     ) -> Iterator[None]:  # fmt: skip
         """Send one bundle with the needed changes, then a barrier. Yields after each batch."""
-        sent_before, left = self.sent, iter(changes)
+        sent_before = self.sent
+        left = iter(changes)
         bundled: Bundled = {}
         is_owed = self._is_first
         self._bundle_all(first, bundled)
@@ -437,9 +461,11 @@ class Switch:
                 # `mark` has returned a number for this update, so it must be confirmed even if no flow differs.
                 is_owed = True
                 yield
-        groups, meters = self._take_unused(self._groups, 0), self._take_unused(self._meters, 1)
+        groups = self._take_unused(self._groups, 0)
+        meters = self._take_unused(self._meters, 1)
         if survey is not None:
-            groups, meters = sorted(survey.groups.keys() - self._groups.keys()), sorted(survey.meters - self._meters.keys())
+            groups = sorted(survey.groups.keys() - self._groups.keys())
+            meters = sorted(survey.meters - self._meters.keys())
         self._bundle_all([GroupMod(GroupCommand.DELETE, number) for number in groups], bundled)
         for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST) if bundled else ():
             bundled[self._send_message(BundleControl(self._bundle, kind))] = None
@@ -461,7 +487,8 @@ class Switch:
             return
         self._open(bundled)
         messages = []
-        add, delete = FlowCommand.ADD, FlowCommand.DELETE_STRICT
+        add = FlowCommand.ADD
+        delete = FlowCommand.DELETE_STRICT
         for key, _, content in needed:
             if content is None:
                 flow = FlowMod(key.match, (), delete, key.table, key.priority)

@@ -28,7 +28,11 @@ from pyovn.schemas.sb_settings import PortOptions
 log = logging.getLogger("physical")
 
 STRATEGIES = ("rarp", "garp", "na")
-ARP, RARP, IPV6, ICMPV6, NEIGHBOR_ADVERTISEMENT = 0x0806, 0x8035, 0x86DD, 58, 136
+ARP = 0x0806
+RARP = 0x8035
+IPV6 = 0x86DD
+ICMPV6 = 58
+NEIGHBOR_ADVERTISEMENT = 136
 TELL = Controller(userdata=Opcode.ACTIVATION_STRATEGY.to_bytes(4, "big") + bytes(4))
 
 
@@ -43,7 +47,8 @@ def strategies(row: sb.PortBinding) -> tuple[str, ...]:
 @query
 def is_silent(db: Engine, ref: str) -> bool:
     """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation packet here."""
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     if row is None or ours is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
         return False
     return not is_activated(db, row, ours)
@@ -51,7 +56,9 @@ def is_silent(db: Engine, ref: str) -> bool:
 
 def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows that block the port, and those that detect activation."""
-    row, keys, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
+    plug = plug_of(db, ref)
     if row is None or keys is None or plug is None or plug.nested or not is_silent(db, ref):
         return
     signs = list(_signs(row))

@@ -60,7 +60,8 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
     joined = row is not None and peer is not None and (leads_on(db, ref) or leads_on(db, peer))
     if row and router and addresses is not None and joined and (row.type == PATCH or is_here(db, ref)):
         redirect = port_ref(db, f"cr-{router.logical_port}")
-        is_gateway, is_centralized = redirect is not None and is_here(db, redirect), redirect is not None or row.type != PATCH
+        is_gateway = redirect is not None and is_here(db, redirect)
+        is_centralized = redirect is not None or row.type != PATCH
         subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
         resident = db.get(sb.PortBinding, redirect) if redirect and is_gateway else None
         is_bridged = resident is not None and resident.options.get(PortOptions.redirect_type) == "bridged"
@@ -83,7 +84,9 @@ def _mappings(text: str) -> list[tuple[str, int]]:
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of one localnet port that replace router MAC addresses with this chassis' address on output, and restore them on input."""
-    row, keys, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
+    plug = plug_of(db, ref)
     if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
     own = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))

@@ -12,8 +12,11 @@ from pyovn.openflow.match import ANY, Asked, Match
 from pyovn.query import Engine
 
 T = OFTable
-ETH_IPV4, ETH_IPV6 = 0x0800, 0x86DD
-NEW, ESTABLISHED, TRACKED = 0x01, 0x02, 0x20
+ETH_IPV4 = 0x0800
+ETH_IPV6 = 0x86DD
+NEW = 0x01
+ESTABLISHED = 0x02
+TRACKED = 0x20
 
 
 def fixed_rules(db: Engine) -> Iterator[Rule]:

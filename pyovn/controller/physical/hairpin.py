@@ -24,7 +24,8 @@ from pyovn.query import Engine, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import BalancerOptions
 
-IPV4, IPV6 = 0x0800, 0x86DD
+IPV4 = 0x0800
+IPV6 = 0x86DD
 PROTOCOLS = {"tcp": 6, "udp": 17, "sctp": 132}
 NATTED = 0x2
 """The bit of a connection's mark that is set by load balancing (ovn-sb(5), `ct_mark.natted`)."""
@@ -129,14 +130,16 @@ def udp_backend_of(flow: RuleKey) -> VipBackend | None:
     if flow.table != OFTable.CHECK_LB_HAIRPIN or match.at(slot.NW_PROTO) not in (0, PROTOCOLS["udp"]):
         return None
     version, register, target = (4, "reg4", slot.NW_DST) if match.at(slot.ETH_TYPE) == IPV4 else (6, "xxreg1", slot.IPV6_DST)
-    vip, backend = match.get(FIELDS[register])[0], match.at(target)
+    vip = match.get(FIELDS[register])[0]
+    backend = match.at(target)
     return VipBackend(version, vip, backend, match.get(FIELDS["reg2"])[0], match.at(slot.TP_DST)) if vip and backend else None
 
 
 def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
     """The `learn` specs that match the reply: from the same VM, to the replaced source address."""
     source, target = ("ip_src", "ip_dst") if vip.version == 4 else ("ipv6_src", "ipv6_dst")
-    kind, word = (IPV4 if vip.version == 4 else IPV6), _word(protocol)
+    kind = IPV4 if vip.version == 4 else IPV6
+    word = _word(protocol)
     ports = (
         LearnMatch(protocol, whole("nw_proto")), LearnMatch(whole(f"{word}_dst"), whole(f"{word}_src")),
     ) if vip.port else (LearnMatch(whole("nw_proto"), whole("nw_proto")),)  # fmt: skip

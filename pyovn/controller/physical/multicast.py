@@ -81,7 +81,8 @@ def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
     The output port is the port's own key rather than the multicast group's, because each availability zone has its own multicast
     groups.
     """
-    way, datapath = tunnel_to(db, row.chassis, None) if row.chassis else None, db.get(sb.DatapathBinding, row.datapath)
+    way = tunnel_to(db, row.chassis, None) if row.chassis else None
+    datapath = db.get(sb.DatapathBinding, row.datapath)
     if way is None or datapath is None:
         return ()
     return (put(OUTPORT, row.tunnel_key), *encap(way.type, datapath.tunnel_key, row.tunnel_key), *way.out)
@@ -94,8 +95,10 @@ def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if group is None or key is None:
         return
     members = [member_of(db, port) for port in group.ports]
-    match, cookie = Match.of({"metadata": key, OUTPORT: group.tunnel_key}), cookie_of(ref)
-    restore, last = put(OUTPORT, group.tunnel_key), resubmit(OFTable.REMOTE_VTEP_OUTPUT)
+    match = Match.of({"metadata": key, OUTPORT: group.tunnel_key})
+    cookie = cookie_of(ref)
+    restore = put(OUTPORT, group.tunnel_key)
+    last = resubmit(OFTable.REMOTE_VTEP_OUTPUT)
     here = [action for member in members for action in member.here]
     if here:
         yield Rule(OFTable.LOCAL_OUTPUT, 100, match, (*here, restore), cookie)

@@ -62,13 +62,15 @@ ON_SEVERAL = some(sb.PortBinding, _is_on_several)
 
 def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of a multi-chassis port that is plugged in on this host."""
-    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
     if row is None or keys is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
         return
     ip = dict(enumerate(encap_ips(db))).get(encap_number(db, ref))
     kinds = set()
     for other in db.find(sb.PortBinding, "datapath", row.datapath):
-        target, ways = port_keys(db, other), tunnels_instead_of_localnet(db, other, ip)
+        target = port_keys(db, other)
+        ways = tunnels_instead_of_localnet(db, other, ip)
         if target is not None and ways:
             sent = tuple(action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out))
             yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: keys.port}), sent, target.cookie)

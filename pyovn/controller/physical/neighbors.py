@@ -22,7 +22,10 @@ FOUND = put(FLAGS, LogicalFlag.LOOKUP_MAC, LogicalFlag.LOOKUP_MAC)
 LEARNED, STATIC, OVERRIDING = 100, 50, 150
 """Priorities: learned bindings take precedence over static ones, unless `override_dynamic_mac` is set."""
 
-ARP, IPV4, IPV6, ICMPV6 = 0x0806, 0x0800, 0x86DD, 58
+ARP = 0x0806
+IPV4 = 0x0800
+IPV6 = 0x86DD
+ICMPV6 = 58
 
 
 class RouterLink(NamedTuple):
@@ -44,7 +47,8 @@ def routers_of(db: Engine, switch: str) -> tuple[RouterLink, ...]:
 
 @query
 def _router_link(db: Engine, ref: str) -> RouterLink | None:
-    row, other = db.get(sb.PortBinding, ref), db.get(sb.PortBinding, peer_of(db, ref) or "")
+    row = db.get(sb.PortBinding, ref)
+    other = db.get(sb.PortBinding, peer_of(db, ref) or "")
     spot = port_keys(db, other.uuid) if other else None
     datapath = db.get(sb.DatapathBinding, other.datapath) if other and spot and not is_switch(db, other.datapath) else None
     if row and datapath and spot:
@@ -64,7 +68,8 @@ def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority:
 def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int) -> Iterator[Rule]:
     port = port_ref(db, row.logical_port)
     spot = port_keys(db, port) if port else None
-    mac, address = parse_mac(row.mac), ip_number(row.ip)
+    mac = parse_mac(row.mac)
+    address = ip_number(row.ip)
     if spot is None or mac is None or address is None:
         return
     cookie = cookie_of(row.uuid)
@@ -110,7 +115,8 @@ def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     mac = parse_mac(row.mac) if row else None
     if row is None or datapath is None or mac is None or not is_local(db, datapath):
         return
-    key, cookie = datapath_key(db, datapath), cookie_of(ref)
+    key = datapath_key(db, datapath)
+    cookie = cookie_of(ref)
     assert key is not None
     yield Rule(OFTable.GET_FDB, 100, Match.of({"metadata": key, "eth_dst": mac}), (put(OUTPORT, row.port_key),), cookie)
     seen = Match.of({"metadata": key, "eth_src": mac, INPORT: row.port_key})

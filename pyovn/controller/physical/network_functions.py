@@ -36,7 +36,8 @@ _TUNNELS = index((TUNNEL_PORTS, _tunnel))
 
 def function_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The additional flows for a network function's port on this host."""
-    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
     if row is None or keys is None or plug_of(db, ref) is None:
         return
     # On this datapath, keep the tunnel's port number when the registers are cleared, because the egress pipeline stores it in the
@@ -45,7 +46,9 @@ def function_rules(db: Engine, ref: str) -> Iterator[Rule]:
     here = Match.of({"metadata": keys.datapath})
     yield Rule(OFTable.CHECK_LOOPBACK, 1, here, (*cleared, resubmit(OFTable.EGRESS)), cookie_of(row.datapath))
     other = linked_to(db, row)
-    other_keys, zone, other_zone = port_keys(db, other) if other else None, port_zone(db, ref), port_zone(db, other) if other else None
+    other_keys = port_keys(db, other) if other else None
+    zone = port_zone(db, ref)
+    other_zone = port_zone(db, other) if other else None
     if other_keys is not None and zone and other_zone and localnet_of(db, row.datapath):
         yield from _returned(db, keys, other_zone)
         yield from _returned(db, other_keys, zone)
@@ -65,7 +68,8 @@ def linked_to(db: Engine, row: sb.PortBinding) -> str | None:
 
 def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
     """The flows that return a port's packets through the tunnel stored in their connection, in the other port's conntrack zone."""
-    first, second = {FLAGS: (0, AGAIN)}, {FLAGS: (AGAIN, AGAIN)}
+    first = {FLAGS: (0, AGAIN)}
+    second = {FLAGS: (AGAIN, AGAIN)}
     ask = (put(FLAGS, AGAIN, AGAIN), put(PORT_ZONE, zone, 0xFFFF), Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT))
     yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **first, eth_type=ETH_IPV4), ask, spot.cookie)
     for ofport in _TUNNELS(db, ""):
@@ -78,7 +82,8 @@ def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
 
 
 def _back(spot: PortKeys, ofport: int) -> Actions:
-    outport, inport = move(OUTPORT, bits("tun_metadata0", 0, 32)), put("tun_metadata0", spot.port << 16, 0x7FFF0000)
+    outport = move(OUTPORT, bits("tun_metadata0", 0, 32))
+    inport = put("tun_metadata0", spot.port << 16, 0x7FFF0000)
     return put("tun_id", spot.datapath, 0xFFFFFF), outport, inport, Output(ofport)
 
 

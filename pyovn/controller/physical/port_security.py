@@ -27,7 +27,8 @@ ACTIONS: dict[Outcome, Actions] = {
 
 def port_security_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of one port that is plugged in here; none without port security."""
-    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
     if row is None or keys is None or row.type != VIF or plug_of(db, ref) is None:
         return
     for condition in conditions(row.port_security):

@@ -43,7 +43,8 @@ VIF, LOCALPORT, LOCALNET, L2GATEWAY, L3GATEWAY, PATCH, REDIRECT, EXTERNAL, MIRRO
     "", "localport", "localnet", "l2gateway", "l3gateway", "patch", "chassisredirect", "external", "mirror",
 )  # fmt: skip
 
-QTAG, STAG = 0x8100, 0x88A8
+QTAG = 0x8100
+STAG = 0x88A8
 TAG_TYPES = {"802.1q": QTAG, "802.1ad": STAG, "802.11q": QTAG, "802.11ad": STAG}
 """The TPID for each value of a localnet port's `ethtype`. The last two values are misspellings that were once documented."""
 
@@ -104,7 +105,8 @@ def _datapath_zones(db: Engine, datapath: str) -> Actions:
     if not is_local(db, datapath):
         return ()
     name = datapath_name(db, datapath)
-    dnat, snat = zone_number(db, f"{name}_dnat"), zone_number(db, f"{name}_snat")
+    dnat = zone_number(db, f"{name}_dnat")
+    snat = zone_number(db, f"{name}_snat")
     return (*((put(DNAT_ZONE, dnat),) if dnat else ()), *((put(SNAT_ZONE, snat),) if snat else ()))
 
 
@@ -167,7 +169,8 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """All physical flows of one port."""
-    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    row = db.get(sb.PortBinding, ref)
+    keys = port_keys(db, ref)
     if row is None or keys is None:
         return
     plug = plug_of(db, ref)
@@ -244,7 +247,8 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
 
 def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
     """The flows that pass frames from the port's interface into its datapath."""
-    table, actions = OFTable.PHYSICAL_TO_LOGICAL, enter(db, row, spot, plug)
+    table = OFTable.PHYSICAL_TO_LOGICAL
+    actions = enter(db, row, spot, plug)
     wire, untag = untagged(plug)
     if plug.nested:
         untag = (put(FLAGS, LogicalFlag.NESTED_CONTAINER, LogicalFlag.NESTED_CONTAINER), *untag)
@@ -339,7 +343,8 @@ def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
     """The flow for an `external` port that this host serves. It lets replies from a localport, which normally stay on this host, reach the
     port over the physical network.
     """
-    localnet, mac = localnet_of(db, row.datapath), first_mac(row.mac)
+    localnet = localnet_of(db, row.datapath)
+    mac = first_mac(row.mac)
     through = port_keys(db, localnet) if localnet else None
     if through is not None and mac is not None and is_here(db, row.uuid):
         flag = int(LogicalFlag.LOCALPORT)
@@ -396,7 +401,8 @@ def is_single(db: Engine, ref: str) -> bool:
 
 def other_gateways(db: Engine, ref: str) -> Iterator[str]:
     """The other members of the port's HA chassis group, in order of preference."""
-    row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
+    row = db.get(sb.PortBinding, ref)
+    ours = chassis_ref(db)
     for member in members_of(db, row.ha_chassis_group) if row and row.ha_chassis_group else ():
         if member.chassis != ours:
             yield member.chassis

@@ -17,7 +17,8 @@ from pyovn.query import Engine, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions
 
-ICMP, ICMPV6 = 1, 58
+ICMP = 1
+ICMPV6 = 58
 FIRST_GROUP = 0x8000
 """The bit of an output port's key that marks a multicast group."""
 VXLAN_GROUP = 0x800000

@@ -15,8 +15,11 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig
 
 FROM_TUNNEL = int(LogicalFlag.FROM_TUNNEL)
-ARP, REPLY = 0x0806, 2
-IPV6, ICMPV6, NEIGHBOR_ADVERTISEMENT = 0x86DD, 58, 136
+ARP = 0x0806
+REPLY = 2
+IPV6 = 0x86DD
+ICMPV6 = 58
+NEIGHBOR_ADVERTISEMENT = 136
 
 
 def _is_remote(row: sb.Chassis) -> bool:

@@ -38,7 +38,8 @@ class Activations:
         main chassis, or once the port has left this host.
         """
         for ref in tuple(self._spoken):
-            row, name = self._db.get(sb.PortBinding, ref), chassis_name(self._db)
+            row = self._db.get(sb.PortBinding, ref)
+            name = chassis_name(self._db)
             if row is None or name is None or not is_here(self._db, ref) or is_main(self._db, ref):
                 del self._spoken[ref]
                 self._db.feed([Fact(Activated, ref, Activated(ref), None)])

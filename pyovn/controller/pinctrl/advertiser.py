@@ -23,10 +23,12 @@ from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterAdvertisements
 from pyovn.schemas.sb_settings import PortOptions
 
-ALL_NODES, ALL_NODES_MAC = 0xFF02 << 112 | 1, bytes.fromhex("333300000001")
+ALL_NODES = 0xFF02 << 112 | 1
+ALL_NODES_MAC = bytes.fromhex("333300000001")
 FIRST, FIRST_S = 3, 16.0
 """The first three advertisements are at most 16 seconds apart, so that hosts soon learn of a new router (RFC 4861 6.2.4)."""
-MAX_INTERVAL_S, MIN_INTERVAL_S = 600, 200
+MAX_INTERVAL_S = 600
+MIN_INTERVAL_S = 200
 TEXTS = (RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
 
 
@@ -51,7 +53,8 @@ def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
     peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
     key = datapath_key(db, peer.datapath) if peer and is_local(db, peer.datapath) else None
     ra_options = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
-    mac, source = parse_mac(ra_options.get("src_eth", "")), ip_number(ra_options.get("src_addr", ""))
+    mac = parse_mac(ra_options.get("src_eth", ""))
+    source = ip_number(ra_options.get("src_addr", ""))
     if peer is None or key is None or mac is None or source is None or source[0] != 6:
         return
     # The advertisement stays on this host, because each chassis serves its own VMs. Only the gateway chassis also sends it to the physical

@@ -68,7 +68,8 @@ class Backlog:
                 yield queue.popleft()
 
     def _warn(self, now: float) -> None:
-        ((datapath, port), count), total = self._dropped.most_common(1)[0], self._dropped.total()
+        (datapath, port), count = self._dropped.most_common(1)[0]
+        total = self._dropped.total()
         names = (name for ref in self._db.find(sb.DatapathBinding, "tunnel_key", datapath) for name in PORTS_BY_KEY(self._db, (ref, port)))
         name = next(names, f"{port} of datapath {datapath}")
         log.warning("packet-ins arrive faster than they are processed: dropped %d, of these %d from logical port %s", total, count, name)

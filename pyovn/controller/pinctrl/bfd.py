@@ -68,7 +68,9 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
     destination = ip_number(row.dst_ip)
     if port is None or binding is None or destination is None or peer_of(db, binding) is None or not (gateway := _local_gateway(db, port)):
         return
-    key, mac, source = datapath_key(db, port.datapath), first_mac(port.mac), _source(port, destination[0])
+    key = datapath_key(db, port.datapath)
+    mac = first_mac(port.mac)
+    source = _source(port, destination[0])
     if key is not None and mac is not None and source is not None:
         terms = Terms(row.min_tx * 1000, row.min_rx * 1000, row.detect_mult).clamped()
         discriminator = row.disc & 0xFFFFFFFF or 1
@@ -163,7 +165,8 @@ class Sessions(Struct, eq=False):
     def operations(self) -> Iterator[Operation]:
         """The operations that update the sessions' states."""
         for running in filter(None, map(self.running.get, self.to_write)):
-            row, status = self.db.get(sb.BFD, running.watch.row), STATES[running.session.state]
+            row = self.db.get(sb.BFD, running.watch.row)
+            status = STATES[running.session.state]
             if row is not None and row.status != status and running.settles_at == NEVER and not running.watch.is_claimed_elsewhere:
                 yield Update(sb.BFD, by_uuid(row.uuid), {"status": status})
         self.to_write.clear()

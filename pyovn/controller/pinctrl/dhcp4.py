@@ -13,13 +13,18 @@ from pyovn.packet.checksum import checksum
 
 log = logging.getLogger("pinctrl")
 
-BOOT_REQUEST, BOOT_REPLY = 1, 2
+BOOT_REQUEST = 1
+BOOT_REPLY = 2
 FIXED = 236
 """The length of a DHCP message up to the magic cookie, after which the options begin."""
 COOKIE = b"\x63\x82\x53\x63"
 DISCOVER, OFFER, REQUEST, DECLINE, ACK, NAK, RELEASE, INFORM = range(1, 9)
-PAD, END = 0, 255
-REQUESTED_ADDRESS, MESSAGE_TYPE, BOOTFILE, IPXE = 50, 53, 67, 175
+PAD = 0
+END = 255
+REQUESTED_ADDRESS = 50
+MESSAGE_TYPE = 53
+BOOTFILE = 67
+IPXE = 175
 OF_A_LEASE = {1, 51, 58, 59}
 """The codes of the options that describe a lease: netmask, lease time, renewal time and rebinding time."""
 NEXT_SERVER, BOOTFILE_ALT = 253, 254
@@ -130,7 +135,8 @@ def _kind(frame: bytes, message: Message, offer: Offer) -> int | None:
 
 def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
-    ip, at = message.ip, message.at
+    ip = message.ip
+    at = message.at
     # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131 4.3.5).
     kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
     given = tuple((code, value) for code, value in offer.options if code not in kept_back)

@@ -15,7 +15,15 @@ log = logging.getLogger("pinctrl")
 SOLICIT, ADVERTISE, REQUEST, CONFIRM, RENEW, REBIND, REPLY, RELEASE, DECLINE, RECONFIGURE, INFORMATION = range(1, 12)
 ANSWERS = {SOLICIT: ADVERTISE, REQUEST: REPLY, CONFIRM: REPLY, DECLINE: REPLY, INFORMATION: REPLY, RELEASE: REPLY}
 """The reply type for each message type. Renewals get no reply, as upstream, so clients solicit again."""
-CLIENT_ID, SERVER_ID, IA_NA, IA_ADDRESS, STATUS, USER_CLASS, DOMAINS, NAME, BOOTFILE = 1, 2, 3, 5, 13, 15, 24, 39, 59
+CLIENT_ID = 1
+SERVER_ID = 2
+IA_NA = 3
+IA_ADDRESS = 5
+STATUS = 13
+USER_CLASS = 15
+DOMAINS = 24
+NAME = 39
+BOOTFILE = 59
 SERVER_UPDATES, OVERRIDDEN, NO_UPDATES = 1, 2, 4
 """The flags of the Client FQDN option, which say whether the server updates the DNS (RFC 4704 4.1)."""
 IPXE = b"\0\4iPXE"
@@ -37,7 +45,8 @@ class Message(NamedTuple):
 
 def parse_options(data: bytes) -> Options | None:
     """Options as (code, value) in order; None if they are truncated (RFC 8415 21.1)."""
-    options, at = [], 0
+    options = []
+    at = 0
     while at < len(data):
         end = at + 4 + int.from_bytes(data[at + 2 : at + 4], "big")
         if at + 4 > len(data) or end > len(data):
@@ -66,7 +75,8 @@ def reply(frame: bytes, payload: bytes) -> bytes | None:
     """The DHCPv6 reply to a frame; None if there is none. The reply keeps the request's source and destination, which the flow then
     exchanges.
     """
-    message, offered = parse_message(frame), parse_options(payload)
+    message = parse_message(frame)
+    offered = parse_options(payload)
     if message is None or CLIENT_ID not in message.options:
         log.warning("DHCPv6 option - Client id not present, or message truncated: no reply to %s", frame[6:12].hex(":"))
         return None

@@ -10,7 +10,8 @@ from pyovn.controller.pinctrl.dhcp4 import ACK, BOOT_REPLY, BROADCAST_FLAG, OFFE
 from pyovn.controller.pinctrl.frame import UDP, with_checksum
 from pyovn.packet.checksum import pseudo_header
 
-NETMASK, SERVER = 1, 54
+NETMASK = 1
+SERVER = 54
 HOPS, CURRENT, GIVEN, RELAY, CLIENT = 3, 12, 16, 24, 28
 """Offsets in the fixed part: hops, ciaddr, yiaddr, giaddr and chaddr."""
 MAX_HOPS = 16
@@ -32,7 +33,9 @@ def to_server(frame: bytes, payload: bytes) -> bytes | None:
 def to_client(frame: bytes, payload: bytes) -> bytes | None:
     """A server's reply, addressed to its client; None if it is from another server, for another relay, or offers an address of another
     network."""
-    message, relay, server = parse_message(frame, BOOT_REPLY), payload[:4], payload[4:8]
+    message = parse_message(frame, BOOT_REPLY)
+    relay = payload[:4]
+    server = payload[4:8]
     if message is None or len(server) < 4:
         return None
     fixed = frame[message.at : message.at + CLIENT + 6]

@@ -234,9 +234,11 @@ class Dispatcher:
 
     def _look_for_neighbor(self, request: Request, now: float) -> bool:
         if request.opcode is Opcode.ARP:
-            version, question = 4, arp_request(request.frame)
+            version = 4
+            question = arp_request(request.frame)
         else:
-            version, question = 6, solicitation(request.frame, request.read(FIELDS["xxreg0"]))
+            version = 6
+            question = solicitation(request.frame, request.read(FIELDS["xxreg0"]))
         if not self._send(request, question):
             return False
         if request.packet.continuation:

@@ -12,15 +12,22 @@ from pyovn.query import Engine, index
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DNSOptions
 
-A, POINTER, AAAA, ANY = 1, 12, 28, 255
+A = 1
+POINTER = 12
+AAAA = 28
+ANY = 255
 INTERNET = b"\0\x01"
 HEADER = 12
 RESPONSE = 0x80
 REFUSED = 5
 LIFETIME_S = 3600
 
-QUERIES, INVALID, ANSWERED = counter("dns_query_total"), counter("dns_error_parse_failure"), counter("dns_response_sent")
-KNOWN, UNKNOWN, REFUSALS = counter("dns_cache_hit"), counter("dns_cache_miss"), counter("dns_unsupported_ovn_owned")
+QUERIES = counter("dns_query_total")
+INVALID = counter("dns_error_parse_failure")
+ANSWERED = counter("dns_response_sent")
+KNOWN = counter("dns_cache_hit")
+UNKNOWN = counter("dns_cache_miss")
+REFUSALS = counter("dns_unsupported_ovn_owned")
 BY_TYPE = {kind: counter(f"dns_query_type_{name}") for kind, name in ((A, "a"), (AAAA, "aaaa"), (POINTER, "ptr"), (ANY, "any"))}
 OTHER_TYPES = counter("dns_query_type_other")
 

@@ -35,9 +35,11 @@ def read(payload: bytes) -> Event | None:
     kind = int.from_bytes(payload[:4], "big")
     if len(payload) < 4 or kind >= len(EVENTS):
         return None
-    info, at = [], 4
+    info = []
+    at = 4
     while at < len(payload):
-        number, length = int.from_bytes(payload[at : at + 2], "big"), int.from_bytes(payload[at + 2 : at + 4], "big")
+        number = int.from_bytes(payload[at : at + 2], "big")
+        length = int.from_bytes(payload[at + 2 : at + 4], "big")
         data = payload[at + 4 : at + 4 + length]
         if number not in _NAMES or len(data) != length:
             return None

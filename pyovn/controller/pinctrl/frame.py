@@ -7,8 +7,13 @@ from typing import NamedTuple
 from pyovn.packet.checksum import checksum, pseudo_header
 
 ETHERNET = 14
-ARP, IPV4, IPV6 = 0x0806, 0x0800, 0x86DD
-ICMP, TCP, UDP, ICMPV6 = 1, 6, 17, 58
+ARP = 0x0806
+IPV4 = 0x0800
+IPV6 = 0x86DD
+ICMP = 1
+TCP = 6
+UDP = 17
+ICMPV6 = 58
 
 
 class Ip(NamedTuple):
@@ -36,13 +41,15 @@ def parse_ip(frame: bytes) -> Ip | None:
         total = int.from_bytes(frame[16:18], "big")
         if frame[ETHERNET] >> 4 != 4 or not 20 <= head <= total <= len(frame) - ETHERNET:
             return None
-        src, dst = int.from_bytes(frame[26:30], "big"), int.from_bytes(frame[30:34], "big")
+        src = int.from_bytes(frame[26:30], "big")
+        dst = int.from_bytes(frame[30:34], "big")
         return Ip(4, ETHERNET, ETHERNET + head, ETHERNET + total, frame[23], src, dst)
     if kind == IPV6 and len(frame) >= ETHERNET + 40 and frame[ETHERNET] >> 4 == 6:
         end = ETHERNET + 40 + int.from_bytes(frame[18:20], "big")
         if end > len(frame):
             return None
-        src, dst = int.from_bytes(frame[22:38], "big"), int.from_bytes(frame[38:54], "big")
+        src = int.from_bytes(frame[22:38], "big")
+        dst = int.from_bytes(frame[38:54], "big")
         return Ip(6, ETHERNET, ETHERNET + 40, end, frame[20], src, dst)
     return None
 

@@ -46,7 +46,8 @@ FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
 DOUBLINGS = 40
 """The limit on the exponent of the backoff, so that the interval does not overflow when GARPs are repeated forever."""
 RARP = 0x8035
-REQUEST, REVERSE_REQUEST = 1, 3
+REQUEST = 1
+REVERSE_REQUEST = 3
 BROADCAST = b"\xff" * 6
 RESIDENT = re.compile(r'is_chassis_resident\("([^"]*)"\)')
 
@@ -95,7 +96,8 @@ def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
 
     The last item is True for a chassis that has claimed the port, and False for a standby gateway whose BFD session is down.
     """
-    row, ours = db.get(sb.PortBinding, of.resident), chassis_ref(db)
+    row = db.get(sb.PortBinding, of.resident)
+    ours = chassis_ref(db)
     if row is not None and row.chassis is not None and row.chassis != ours:
         yield of, row.chassis, True
     for member in members_of(db, row.ha_chassis_group) if row is not None and row.ha_chassis_group else ():
@@ -212,7 +214,8 @@ class GarpSender:
                 self._timers.schedule(of, now + min(wait_s, limit))
 
     def _may_flood(self, now: float) -> bool:
-        tokens, self._counted_at = min(self._floods + (now - self._counted_at) * FLOODS_A_SECOND, FLOOD_BURST), now
+        tokens = min(self._floods + (now - self._counted_at) * FLOODS_A_SECOND, FLOOD_BURST)
+        self._counted_at = now
         self._floods = tokens - 1 if tokens >= 1 else tokens
         return tokens >= 1
 
@@ -221,7 +224,8 @@ class GarpSender:
         # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write failed.
         valid = set(self._db.items(LEARNED) if self._again else ())
         again = [neighbor for neighbor in self._again if neighbor in valid]
-        self._last_learned, self._again = (*again, *self._db.take(LEARNED).gained), ()
+        self._last_learned = (*again, *self._db.take(LEARNED).gained)
+        self._again = ()
         return self._last_learned
 
     def repeat(self) -> None:

@@ -6,11 +6,14 @@ from pyovn.controller.pinctrl.frame import ETHERNET, ICMP, ICMPV6, IPV4, IPV6, I
 from pyovn.openflow.action import Actions, Note
 from pyovn.packet.checksum import checksum, pseudo_header
 
-UNREACHABLE4, HOST = 3, 1
-UNREACHABLE6, ADMINISTRATIVELY = 1, 1
+UNREACHABLE4 = 3
+HOST = 1
+UNREACHABLE6 = 1
+ADMINISTRATIVELY = 1
 MTU4, MTU6 = 576 - ETHERNET, 1280 - ETHERNET
 """Maximum lengths of errors (RFC 1812 4.3.2.3, RFC 4443 2.4); OVN counts the Ethernet header, too."""
-PORT4, PORT6 = 3, 4
+PORT4 = 3
+PORT6 = 4
 
 
 def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> bytes | None:

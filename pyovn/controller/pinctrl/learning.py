@@ -191,13 +191,15 @@ def _moved_station(db: Engine, learned: FdbEntry, row: sb.FDB, wall_ms: int) -> 
 
 
 def _virtual_row(db: Engine, learned: VportClaim, wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
-    row, parent = port_by_key(db, learned.datapath, learned.port), port_by_key(db, learned.datapath, learned.parent)
+    row = port_by_key(db, learned.datapath, learned.port)
+    parent = port_by_key(db, learned.datapath, learned.parent)
     ours = chassis_ref(db)
     if row is None or parent is None or ours is None or row.type != "virtual":
         return
     if has_port(row, ours) and row.virtual_parent == parent.logical_port:
         return
-    last, backoff = _number(row.options, PortOptions.vport_last_claim), _number(row.options, PortOptions.vport_backoff)
+    last = _number(row.options, PortOptions.vport_last_claim)
+    backoff = _number(row.options, PortOptions.vport_backoff)
     if wall_ms >= last + backoff:
         log.info("Claiming virtual lport %s for this chassis with the virtual parent %s", row.logical_port, parent.logical_port)
         yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})

@@ -135,7 +135,8 @@ class Refresher:
 def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[PacketOut]:
     """An ARP or ND request for a neighbor from the router port."""
     port = db.get(sb.PortBinding, port_ref(db, row.logical_port) or "")
-    key, address = datapath_key(db, row.datapath), ip_number(row.ip)
+    key = datapath_key(db, row.datapath)
+    address = ip_number(row.ip)
     if port is None or key is None or address is None:
         return
     gateway = gateway_of(db, port)

@@ -80,10 +80,13 @@ def _asking(db: Engine, ref: str) -> Iterator[Querier]:
     if found is None or not found[0].querier:
         return
     row, key = found
-    mac, src4, src6 = parse_mac(row.eth_src), ip_number(row.ip4_src), ip_number(row.ip6_src)
+    mac = parse_mac(row.eth_src)
+    src4 = ip_number(row.ip4_src)
+    src6 = ip_number(row.ip6_src)
     if mac is not None:
         interval = _positive(row.query_interval, max(1, _positive(row.idle_timeout, 300) // 2))
-        four, six = src4[1] if src4 and src4[0] == 4 else None, src6[1] if src6 and src6[0] == 6 else None
+        four = src4[1] if src4 and src4[0] == 4 else None
+        six = src6[1] if src6 and src6[0] == 6 else None
         yield Querier(key, mac, four, six, float(interval), _positive(row.query_max_resp, 1))
 
 
@@ -131,7 +134,8 @@ class Snooper(Struct, eq=False):
         """Process an IGMP or MLD packet. Returns False if it is no valid query, report or leave, or if its logical switch has no
         snooping.
         """
-        table, members = self.tables.get(request.read(METADATA)), read(request.frame)
+        table = self.tables.get(request.read(METADATA))
+        members = read(request.frame)
         if table is None or members is None:
             return False
         port = request.read(INPORT)

@@ -16,7 +16,8 @@ IS_INCLUDE, TO_INCLUDE, BLOCK_OLD_SOURCES = 1, 3, 6
 HOP_BY_HOP = 0
 ALERT4, ALERT6 = b"\x94\x04\0\0", bytes((ICMPV6, 0, 5, 2, 0, 0, 1, 0))
 """Router alert options (RFC 2113; RFC 2711, in a hop-by-hop header)."""
-ALL_HOSTS4, ALL_HOSTS6 = 0xE0000001, 0xFF02 << 112 | 1
+ALL_HOSTS4 = 0xE0000001
+ALL_HOSTS6 = 0xFF02 << 112 | 1
 ROBUSTNESS = 2
 
 
@@ -71,7 +72,8 @@ def _mld(frame: bytes, ip: Ip) -> Parsed:
     data = frame[at : ip.end]
     if len(data) < 8 or checksum(data, pseudo_header(ip.src, ip.dst, ICMPV6, len(data))):
         return None
-    kind, rest = data[0], data[8:]
+    kind = data[0]
+    rest = data[8:]
     if kind == mld.QUERY:
         return Query() if ip.src else None
     if kind == mld.REPORT_V2:

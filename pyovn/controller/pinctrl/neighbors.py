@@ -7,13 +7,17 @@ from pyovn.packet.address import link_local
 
 REQUEST = 1
 BROADCAST = 0xFFFFFFFFFFFF
-SOLICIT, ADVERT = 135, 136
-SOURCE_LINK_LAYER, TARGET_LINK_LAYER = 1, 2
+SOLICIT = 135
+ADVERT = 136
+SOURCE_LINK_LAYER = 1
+TARGET_LINK_LAYER = 2
 SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
 """The solicited-node multicast prefix, followed by the last 24 bits of the address (RFC 4291 2.7.1)."""
 ALL_NODES = 0xFF02 << 112 | 1
 
-FROM_ROUTER, SOLICITED, OVERRIDE = 0x80, 0x40, 0x20
+FROM_ROUTER = 0x80
+SOLICITED = 0x40
+OVERRIDE = 0x20
 
 
 def arp_request(frame: bytes) -> bytes | None:
@@ -62,7 +66,8 @@ def ask(mac: int, source: tuple[int, int], target: tuple[int, int]) -> bytes:
 
 def ask_directly(mac: int, source: tuple[int, int], target: tuple[int, int], target_mac: int) -> bytes:
     """Like `ask`, but a unicast to the known MAC address (RFC 1122 2.3.2.1, RFC 4861 7.3.3)."""
-    own, to = mac.to_bytes(6, "big"), target_mac.to_bytes(6, "big")
+    own = mac.to_bytes(6, "big")
+    to = target_mac.to_bytes(6, "big")
     if target[0] == 4:
         return arp_question(to, own, source[1], target[1], to)
     return ethernet(to, own, IPV6, icmpv6(source[1], target[1], _solicit(own, target[1])))
@@ -78,7 +83,8 @@ def solicited_target(frame: bytes) -> int | None:
 
 def advertisement(frame: bytes, *, router: bool) -> bytes | None:
     """The advertisement that answers a solicitation, with the frame's destination MAC address as the target's."""
-    ip, target = parse_ip(frame), solicited_target(frame)
+    ip = parse_ip(frame)
+    target = solicited_target(frame)
     # Do not answer duplicate address detection, because ports may share an address, such as a router port and the port of its routing
     # daemon.
     if ip is None or target is None or not ip.src:

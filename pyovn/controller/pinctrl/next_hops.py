@@ -22,7 +22,8 @@ from pyovn.query import Engine, each
 from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
-FIRST_S, MAX_S = 1.0, 16
+FIRST_S = 1.0
+MAX_S = 16
 TIMES = 5
 DOUBLINGS = 40
 
@@ -42,7 +43,9 @@ def _asked(db: Engine, ref: str) -> Iterator[NeighborRequest]:
     port = db.get(sb.PortBinding, row.port) if row else None
     if row is None or port is None or port.type != "l3gateway" or not is_here(db, port.uuid) or not port.mac:
         return
-    key, target, own = datapath_key(db, port.datapath), ip_number(row.nexthop), parse_address_list(port.mac[0])
+    key = datapath_key(db, port.datapath)
+    target = ip_number(row.nexthop)
+    own = parse_address_list(port.mac[0])
     if key is not None and own and target and (source := own.first(target[0])):
         yield NeighborRequest(key, port.tunnel_key, own.mac, (source.version, source.number), target)
 

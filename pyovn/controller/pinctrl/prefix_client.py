@@ -109,7 +109,8 @@ class PrefixClient(Struct):
     def _go_on(self, now: float) -> None:
         """Change the state when a timer expires."""
         if now >= self._expiry():
-            self.grant, self.has_lost = None, True
+            self.grant = None
+            self.has_lost = True
             self._turn(State.ASKING, now, b"")
         if self.grant is not None and self.state is not State.ASKING:
             if now >= self.given + self.grant.rebind_s and self.state is not State.REBINDING:
@@ -139,10 +140,13 @@ class PrefixClient(Struct):
                 # The reply has no valid prefix, so solicit again. Keep the current lease until it expires, unless the server has
                 # revoked it (RFC 8415 18.2.10.1).
                 if self.grant is None or is_revoked(message.options.get(PREFIXES, b"")):
-                    self.grant, self.has_lost = None, True
+                    self.grant = None
+                    self.has_lost = True
                 self._turn(State.ASKING, now + FIRST_S, b"")
             else:
-                self.prefix, self.grant, self.given = grant.prefix, grant, now
+                self.prefix = grant.prefix
+                self.grant = grant
+                self.given = now
                 self._turn(State.HAVING, now + grant.renew_s, message.options[SERVER_ID])
         return True
 
@@ -161,7 +165,8 @@ def read_grant(option: bytes, number: int) -> Grant | None:
     if not valid or preferred > valid or (renew > rebind > 0):
         return None
     # A server may leave the renewal times to the client (RFC 8415 14.2).
-    renew_s, rebind_s = _seconds(renew) or _seconds(preferred) * 0.5, _seconds(rebind) or _seconds(preferred) * 0.8
+    renew_s = _seconds(renew) or _seconds(preferred) * 0.5
+    rebind_s = _seconds(rebind) or _seconds(preferred) * 0.8
     return Grant(Prefix(int.from_bytes(value[9:25], "big"), value[8]), max(renew_s, FIRST_S), max(rebind_s, FIRST_S), _seconds(valid))
 
 

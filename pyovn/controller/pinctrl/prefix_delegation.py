@@ -29,7 +29,8 @@ from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
-SERVERS, SERVERS_MAC = 0xFF02 << 112 | 0x10002, bytes.fromhex("333300010002")
+SERVERS = 0xFF02 << 112 | 0x10002
+SERVERS_MAC = bytes.fromhex("333300010002")
 PORTS = (546).to_bytes(2, "big") + (547).to_bytes(2, "big")
 GIVEN = PortOptions.ipv6_ra_pd_list
 
@@ -55,7 +56,9 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, Uplink]]:
     row = db.get(sb.PortBinding, ref)
     if row is None or row.options.get(PortOptions.ipv6_prefix_delegation) != "true":
         return
-    gateway, beside, mac = gateway_of(db, row), db.get(sb.PortBinding, peer_of(db, ref) or ""), first_mac(row.mac)
+    gateway = gateway_of(db, row)
+    beside = db.get(sb.PortBinding, peer_of(db, ref) or "")
+    mac = first_mac(row.mac)
     key = datapath_key(db, beside.datapath) if beside else None
     if gateway is not None and is_here(db, gateway) and beside is not None and key is not None and mac is not None:
         yield row.datapath, Uplink(key, beside.tunnel_key, mac)
@@ -137,6 +140,7 @@ def client_of(db: Engine, wish: PrefixRequest) -> PrefixClient:
 def frame_of(uplink: Uplink, message: bytes) -> bytes:
     """A message to all servers from the port's link-local address (RFC 8415 18.2)."""
     mac = uplink.mac.to_bytes(6, "big")
-    source, length = link_local(int.from_bytes(mac)), 8 + len(message)
+    source = link_local(int.from_bytes(mac))
+    length = 8 + len(message)
     datagram = with_checksum(PORTS + length.to_bytes(2, "big") + b"\0\0" + message, 6, pseudo_header(source, SERVERS, UDP, length))
     return ethernet(SERVERS_MAC, mac, IPV6, ipv6(source, SERVERS, UDP, datagram))

@@ -22,7 +22,8 @@ from pyovn.packet.flow import ETH_IPV6, parse_flow
 
 METADATA = FIELDS["metadata"]
 REGISTERS = tuple(FIELDS[f"reg{n}"] for n in range(16))
-INPORT, OUTPORT = FIELDS["reg14"], FIELDS["reg15"]
+INPORT = FIELDS["reg14"]
+OUTPORT = FIELDS["reg15"]
 HEADER = 8
 """The length of the header in userdata: 32 bits of opcode, 32 of padding."""
 _OPCODES = {int(opcode): opcode for opcode in Opcode}
@@ -103,7 +104,8 @@ def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
     """
     if len(payload) < 8:
         return None
-    header, bit = int.from_bytes(payload[:4], "big"), int.from_bytes(payload[4:8], "big")
+    header = int.from_bytes(payload[:4], "big")
+    bit = int.from_bytes(payload[4:8], "big")
     field = BY_HEADER.get((header >> 16, header >> 9 & 0x7F, 0))
     if field is None or bit >= field.bits:
         return None
@@ -124,7 +126,8 @@ def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: i
 
 def describe(request: Request) -> str:
     """The debug log line for a packet-in, in upstream's format: the flow, the service, and the packet's addresses."""
-    packet, flow = request.packet, parse_flow(request.frame)
+    packet = request.packet
+    flow = parse_flow(request.frame)
     in_port = packet.metadata.get(FIELDS["in_port"])[0]
     parts = [f"pinctrl received  packet-in | opcode={request.opcode.name}", f"OF_Table_ID={packet.table}"]
     parts += [f"OF_Cookie_ID={packet.cookie:#x}", *([f"in-port={in_port}"] if in_port else [])]

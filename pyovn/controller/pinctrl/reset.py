@@ -7,7 +7,10 @@ from pyovn.controller.pinctrl.icmp import icmp_error, may_be_answered
 from pyovn.packet import sctp
 from pyovn.packet.checksum import pseudo_header
 
-FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
+FIN = 0x01
+SYN = 0x02
+RST = 0x04
+ACK = 0x10
 TTL = 63
 SCTP = 132
 INIT, ABORT, REFLECTED = 1, 6, 1
@@ -20,15 +23,20 @@ def tcp_reset(frame: bytes, *, loopback: bool = False) -> bytes | None:
     if ip is None or ip.protocol != TCP or ip.end - ip.data < 20 or not may_be_answered(frame, ip):
         return None
     header = frame[ip.data : ip.data + 20]
-    offset, flags = (header[12] >> 4) * 4, header[13]
+    offset = (header[12] >> 4) * 4
+    flags = header[13]
     if flags & RST or not 20 <= offset <= ip.end - ip.data:
         return None
     if flags & ACK:
-        sequence, acknowledged, answer = header[8:12], bytes(4), RST
+        sequence = header[8:12]
+        acknowledged = bytes(4)
+        answer = RST
     else:
         length = ip.end - ip.data - offset + bool(flags & SYN) + bool(flags & FIN)
         next_expected = (int.from_bytes(header[4:8], "big") + length) & 0xFFFFFFFF
-        sequence, acknowledged, answer = bytes(4), next_expected.to_bytes(4, "big"), RST | ACK
+        sequence = bytes(4)
+        acknowledged = next_expected.to_bytes(4, "big")
+        answer = RST | ACK
     segment = header[2:4] + header[0:2] + sequence + acknowledged + bytes((0x50, answer)) + bytes(6)
     segment = with_checksum(segment, 16, pseudo_header(ip.src, ip.dst, TCP, len(segment)))
     return _reply(frame, ip, TCP, segment, loopback=loopback)
@@ -41,14 +49,17 @@ def sctp_abort(frame: bytes, *, loopback: bool = False) -> bytes | None:
         return None
     # If a chunk exceeds the IP packet, the rest is read from the frame, as OVN 26.03 does.
     packet = sctp.parse(frame[ip.data :])
-    kind, tag, flags = packet.chunks[0], packet.tag, REFLECTED
+    kind = packet.chunks[0]
+    tag = packet.tag
+    flags = REFLECTED
     if kind == ABORT:
         return None
     if kind == INIT and not tag:
         # An INIT contains the verification tag for its reply.
         if len(packet.chunks) < 20:
             return None
-        tag, flags = int.from_bytes(packet.chunks[4:8], "big"), 0
+        tag = int.from_bytes(packet.chunks[4:8], "big")
+        flags = 0
     answer = sctp.build(sctp.Sctp(packet.dst, packet.src, tag, bytes((ABORT, flags, 0, 4))))
     return _reply(frame, ip, SCTP, answer, loopback=loopback)
 

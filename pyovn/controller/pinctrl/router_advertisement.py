@@ -14,7 +14,8 @@ from pyovn.packet.checksum import pseudo_header
 from pyovn.query import Engine
 from pyovn.schemas import sb
 
-SOLICITATION, ADVERTISEMENT = 133, 134
+SOLICITATION = 133
+ADVERTISEMENT = 134
 SHORTEST = 16
 """The length of an advertisement without options."""
 

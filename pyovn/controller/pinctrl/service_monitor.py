@@ -35,10 +35,14 @@ PROTOCOLS = {"load-balancer": ("tcp", "udp"), "logical-switch-port": ("tcp", "ud
 """The protocols that each type of Service_Monitor supports."""
 NUMBERS = {("tcp", 4): TCP, ("tcp", 6): TCP, ("udp", 4): UDP, ("udp", 6): UDP, ("icmp", 4): ICMP, ("icmp", 6): ICMPV6}
 ECHO = {4: (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY), 6: (icmp6.ECHO_REQUEST, icmp6.ECHO_REPLY)}
-INTERVAL_S, TIMEOUT_S, ENOUGH = 5, 3, 1
-HOPS, ECHO_HOPS = 63, 255
+INTERVAL_S = 5
+TIMEOUT_S = 3
+ENOUGH = 1
+HOPS = 63
+ECHO_HOPS = 255
 WINDOW = 65160
-EPHEMERAL, PORTS = 49152, 16384
+EPHEMERAL = 49152
+PORTS = 16384
 
 
 class Target(NamedTuple):
@@ -72,7 +76,9 @@ def _target(db: Engine, ref: str) -> Iterator[Target]:
     port = db.get(sb.PortBinding, binding) if binding else None
     if port is None or port.chassis is None or port.chassis != chassis_ref(db) or not port.up:
         return
-    ip, src_ip, src_mac = ip_number(row.ip), ip_number(row.src_ip), parse_mac(row.src_mac)
+    ip = ip_number(row.ip)
+    src_ip = ip_number(row.src_ip)
+    src_mac = parse_mac(row.src_mac)
     key = datapath_key(db, port.datapath)
     if ip is None or src_ip is None or ip[0] != src_ip[0] or src_mac is None or key is None:
         return
@@ -145,9 +151,13 @@ class Probe(Struct, eq=False):
         else:
             self.misses += 1
         if answered and self.answers >= self.target.successes:
-            self.status, self.answers, self.misses = "online", 0, 0
+            self.status = "online"
+            self.answers = 0
+            self.misses = 0
         elif not answered and self.misses >= self.target.failures:
-            self.status, self.answers, self.misses = "offline", 0, 0
+            self.status = "offline"
+            self.answers = 0
+            self.misses = 0
 
 
 class Prober(Struct, eq=False):
@@ -229,7 +239,8 @@ class Prober(Struct, eq=False):
 
 def _belongs(probe: Probe, frame: bytes, ip: Ip) -> bool:
     """Whether a packet answers this check, judged by its TCP ports, its echo numbers, or the UDP header that an ICMP error quotes."""
-    data, of = frame[ip.data : ip.end], probe.target
+    data = frame[ip.data : ip.end]
+    of = probe.target
     if of.ip != ip.src and of.protocol in (TCP, UDP):
         return False
     if of.protocol == TCP:
@@ -275,7 +286,9 @@ def _segment(probe: Probe, flags: int, sequence: int) -> bytes:
 def _packet_out(of: Target, payload: bytes) -> PacketOut:
     hops = ECHO_HOPS if of.protocol in (ICMP, ICMPV6) else HOPS
     if of.version == 4:
-        kind, packet = IPV4, ipv4(of.src_ip, of.ip, of.protocol, payload, ttl=hops)
+        kind = IPV4
+        packet = ipv4(of.src_ip, of.ip, of.protocol, payload, ttl=hops)
     else:
-        kind, packet = IPV6, ipv6(of.src_ip, of.ip, of.protocol, payload, hops=hops)
+        kind = IPV6
+        packet = ipv6(of.src_ip, of.ip, of.protocol, payload, hops=hops)
     return leave(ethernet(of.mac.to_bytes(6, "big"), of.src_mac.to_bytes(6, "big"), kind, packet), of.datapath, of.entry)

@@ -18,7 +18,8 @@ class Timers(Generic[Key]):
     """
 
     def __init__(self, db: Engine, collection: Each[Key], schedule_setting: Callable[[Engine], object] = lambda _: None) -> None:
-        self._db, self._collection = db, collection
+        self._db = db
+        self._collection = collection
         self._read_setting = schedule_setting
         self._setting: object = None
         self._queue: TimerQueue[Key] = TimerQueue()

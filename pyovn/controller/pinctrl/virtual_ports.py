@@ -57,7 +57,8 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     """An ARP or ND request for the virtual IP, sent only to the claiming VM. None if that VM already owns the virtual port, or has left
     this host.
     """
-    port, parent = port_by_key(db, claim.datapath, claim.port), port_by_key(db, claim.datapath, claim.parent)
+    port = port_by_key(db, claim.datapath, claim.port)
+    parent = port_by_key(db, claim.datapath, claim.parent)
     if port is None or parent is None or not is_here(db, parent.uuid):
         return None
     # Send from the service monitor's MAC address, because ACLs always allow it.

@@ -72,7 +72,8 @@ class Coverage:
         shares = min(passed, MINUTE * HOUR)
         for name, each in self._counters.items():
             past = self._past.setdefault(name, Past())
-            share, past.known = (each.total - past.known) / passed, each.total
+            share = (each.total - past.known) / passed
+            past.known = each.total
             for number in range(self._samples, self._samples + shares):
                 past.samples.append(share)
                 if (number + 1) % MINUTE == 0:
@@ -81,7 +82,9 @@ class Coverage:
 
 
 def _line(counter: Counter, past: Past) -> str:
-    lately, minute, hour = past.samples[-1] / INTERVAL_S, sum(past.samples) / 60, sum(past.minutes) / 3600
+    lately = past.samples[-1] / INTERVAL_S
+    minute = sum(past.samples) / 60
+    hour = sum(past.minutes) / 3600
     return f"{counter.name:<24} {lately:5.1f}/sec {minute:9.3f}/sec {hour:13.4f}/sec   total: {counter.total}"
 
 

@@ -6,7 +6,8 @@ import logging
 from collections import Counter
 
 LIMITED_MODULES = frozenset({"pinctrl"})
-MAX_LINES, PERIOD_S = 100, 60.0
+MAX_LINES = 100
+PERIOD_S = 60.0
 
 
 class LogRate:

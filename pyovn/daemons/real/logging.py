@@ -123,7 +123,8 @@ class LogFile(Deferring, logging.handlers.RotatingFileHandler):
     """A rotating log file. When a new file is opened, the descriptor for crash traces is redirected to it."""
 
     def __init__(self, log: Log, file: str) -> None:
-        self._log, self.writer = log, log.writer
+        self._log = log
+        self.writer = log.writer
         super().__init__(file, "a", *log.rotation, encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
@@ -231,7 +232,9 @@ def set_levels(log: Log, specification: str) -> None:
         _set_facility(log, rest.lower())
     if kind.upper() in ("PATTERN", "FACILITY"):
         return
-    level, destination, module = logging.DEBUG, "", ""
+    level = logging.DEBUG
+    destination = ""
+    module = ""
     for word in filter(None, specification.replace(",", ":").replace(" ", ":").split(":")):
         lower = word.lower()
         if lower in LEVELS:

@@ -96,7 +96,8 @@ class Process(DaemonProcess):
 
     def __init__(self, name: str, options: Options, env: Mapping[str, str], network: Network, log: vlog.Log) -> None:
         super().__init__(name, options, env, network, disk_world(tables_for))
-        self.hostname, self.pid = os.uname().nodename, os.getpid()
+        self.hostname = os.uname().nodename
+        self.pid = os.getpid()
         self.log = log
         self.daemon = daemons.Daemon()
         self.status = 0

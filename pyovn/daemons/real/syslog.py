@@ -11,7 +11,9 @@ from contextlib import suppress
 
 from pyovn.cli.ctl.vlog import SEVERITIES
 
-SYSTEM_SOCKET, PORT, DAEMON_FACILITY = "/dev/log", 514, 3
+SYSTEM_SOCKET = "/dev/log"
+PORT = 514
+DAEMON_FACILITY = 3
 TARGET_PATTERN = "<%B>1 %D{%Y-%m-%dT%H:%M:%S.###Z} %E %A %P %c - \ufeff%m"
 """The format of the messages for `--syslog-target` (RFC 5424)."""
 
@@ -25,7 +27,8 @@ class Receiver:
         self.is_system = method == "libc"
         self._address: str | tuple[str, int]
         if self.is_system or (kind == "unix" and rest):
-            family, self._address = socket.AF_UNIX, os.path.abspath(rest or SYSTEM_SOCKET)
+            family = socket.AF_UNIX
+            self._address = os.path.abspath(rest or SYSTEM_SOCKET)
         elif kind == "udp" and rest:
             host, _, port = rest.rpartition(":") if ":" in rest.rpartition("]")[2] else (rest, "", "")
             if not 0 < (number := int(port or PORT)) < 65536:
@@ -49,7 +52,9 @@ class Syslog(logging.Handler):
 
     def __init__(self, program: str, word_of_level: dict[int, str], for_target: Callable[[logging.LogRecord], str]) -> None:
         super().__init__()
-        self._program, self._word_of_level, self._for_target = program, word_of_level, for_target
+        self._program = program
+        self._word_of_level = word_of_level
+        self._for_target = for_target
         self.receiver: Receiver | None = None
         self.target: Receiver | None = None
         self.facility = DAEMON_FACILITY

@@ -45,7 +45,8 @@ class Timewarp:
             raise CommandError("invalid MSECS")
         if self._answer is not None:
             raise CommandError("A previous warp in progress")
-        self._to_go, self._step = total or step, step
+        self._to_go = total or step
+        self._step = step
         self._answer = Later()
         return self._answer
 

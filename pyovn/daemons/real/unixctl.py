@@ -19,7 +19,8 @@ from pyovn.runtime.io.network import Network
 log = logging.getLogger("unixctl")
 
 
-RECEIVED, REPLIED = counter("unixctl_received"), counter("unixctl_replied")
+RECEIVED = counter("unixctl_received")
+REPLIED = counter("unixctl_replied")
 
 PARTS_A_TURN = 32
 """The number of chunks of a long reply that are encoded in one loop iteration."""

@@ -90,7 +90,8 @@ def _claims_of_routers(network: ReadNetwork) -> dict[str, set[tuple[str, str]]]:
     """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND. Each comes with the VM
     of a distributed floating IP, or else with "".
     """
-    northbound, claims = network.northbound, dict[str, set[tuple[str, str]]]()
+    northbound = network.northbound
+    claims = dict[str, set[tuple[str, str]]]()
     rules = northbound.where(nb.NAT)
     vms: dict[str, str] = {row.uuid: row.logical_port for row in rules if row.external_mac and row.logical_port}
     texts: dict[str, tuple[str, ...]] = {row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")}
@@ -159,7 +160,8 @@ def _is_live_gateway(network: ReadNetwork, port: LogicalPort) -> bool:
     """Whether a router port is a gateway that is enabled, and not assigned to a host that is missing among the registered ones."""
     if not has_gateway(port):
         return False
-    row, chassis = network.northbound.named(nb.LogicalRouterPort, port.name), PortOptions.l3gateway_chassis(port.options)
+    row = network.northbound.named(nb.LogicalRouterPort, port.name)
+    chassis = PortOptions.l3gateway_chassis(port.options)
     hosts = [each.name for each in network.southbound.where(sb.Chassis, columns="name")] if chassis else []
     return (row is None or row.enabled is not False) and (not hosts or chassis in hosts)
 

@@ -120,5 +120,6 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
 
 
 def _holder(network: ReadNetwork, port: LogicalPort) -> Holder:
-    row, ips = network.northbound.named(nb.LogicalSwitchPort, port.name), tuple(map(str, addresses_in(port.addresses)))
+    row = network.northbound.named(nb.LogicalSwitchPort, port.name)
+    ips = tuple(map(str, addresses_in(port.addresses)))
     return Holder(port.name, port.kind, port.options, row is None or row.enabled is not False, format_mac(mac_in(port.addresses)), ips)

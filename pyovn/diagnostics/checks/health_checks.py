@@ -18,7 +18,8 @@ def probed_from(network: ReadNetwork, mapping: str) -> tuple[LogicalPort, PortAd
         name, text, _ = parse_mapping(mapping)
     except ValueError:
         return None
-    port, source = network.port(name), parse_address(text)
+    port = network.port(name)
+    source = parse_address(text)
     return (port, source) if port and source else None
 
 

@@ -52,7 +52,8 @@ def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:
         stage = FlowIds.stage_name(stored.external_ids) or f"{flow.pipeline} table {flow.table_id}"
         sentence = f"pyovn cannot parse the {column} of a logical flow in {stage} of {place(datapath)}: {text}"
         only_drops = column == "match" and not lets_pass(flow.actions)
-        packets, row = (box for each in met for box in each.boxes), Row("Logical_Flow", stage, column, flow.uuid)
+        packets = (box for each in met for box in each.boxes)
+        row = Row("Logical_Flow", stage, column, flow.uuid)
         yield doubt(sentence, packets, fate=Fate.AT_RISK if only_drops else Fate.UNKNOWN, row=row)
 
 

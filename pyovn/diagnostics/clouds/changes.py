@@ -24,8 +24,12 @@ TERMS = {
 }
 """The usual words for the rows of a table. A cloud replaces some of them, and adds words for columns and keys."""
 
-_SWITCH, _ROUTER, _BALANCER = "Logical_Switch", "Logical_Router", "Load_Balancer"
-_PORT, _ROUTER_PORT, _GROUP = "Logical_Switch_Port", "Logical_Router_Port", "Port_Group"
+_SWITCH = "Logical_Switch"
+_ROUTER = "Logical_Router"
+_BALANCER = "Load_Balancer"
+_PORT = "Logical_Switch_Port"
+_ROUTER_PORT = "Logical_Router_Port"
+_GROUP = "Port_Group"
 _COMMANDS: dict[str, tuple[str, tuple[str, ...]]] = {
     "acl-add": ("add a rule to {0} with the direction {1}, the priority {2}, the match `{3}` and the action {4}", ("",) * 5),
     "lb-add": ("let {0} serve {1} with the backends {2}", (_BALANCER, "", "")),

@@ -43,7 +43,9 @@ class Incus(Cloud):
     }
 
     def __init__(self, title: str, client: str, admin: str) -> None:
-        self.title, self._client, self._admin = title, client, admin
+        self.title = title
+        self._client = client
+        self._admin = admin
         self._prefix = title.lower()
 
     def owns(self, name: str, ids: Ids) -> bool:
@@ -110,9 +112,13 @@ class Incus(Cloud):
             return Proposal(advice=f"add an {found[2]} rule with action=allow to network ACL #{found[1]}; {reason}")
         if need.acl.priority >= _ALLOW_PRIORITY:
             return Proposal(advice="no rule that allows can outrank that rule; narrow or remove it")
-        way, port, field = "ingress", need.outport, "outport"
+        way = "ingress"
+        port = need.outport
+        field = "outport"
         if not self._acl_of(network, port, way):
-            way, port, field = "egress", need.inport, "inport"
+            way = "egress"
+            port = need.inport
+            field = "inport"
         group = self._acl_of(network, port, way)
         if not group or port is None or need.is_reply or need.protocol not in ("tcp", "udp", "icmp"):
             return Proposal(advice="add a rule with action=allow for the request to a network ACL of the instance")

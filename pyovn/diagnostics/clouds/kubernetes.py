@@ -36,9 +36,12 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import ACLOptions
 
 _OWN = "k8s.ovn.org/"
-_KIND, _NAME, _SERVICE = f"{_OWN}owner-type", f"{_OWN}name", f"{_OWN}owner"
+_KIND = f"{_OWN}owner-type"
+_NAME = f"{_OWN}name"
+_SERVICE = f"{_OWN}owner"
 _POLICIES = ("NetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")
-_DEFAULT, _PRIMARY = "default", "primary"
+_DEFAULT = "default"
+_PRIMARY = "primary"
 _DEFAULT_CONTROLLER = "default-network-controller"
 _LABEL, _MAX_LABEL = "pyovn/pod", 63
 """A NetworkPolicy selects pods by their labels, which OVN does not have. So a fix adds this one."""
@@ -58,7 +61,8 @@ class Kubernetes(Cloud):
         return bool(pod_name(name, ids)) or any(key.startswith((_OWN, "k8s-cluster-router", "physical_ips")) for key in ids)
 
     def describe(self, table: type[Table], name: str, ids: Ids) -> str:
-        kind, title = ids.get(_KIND), ids.get(_NAME, "")
+        kind = ids.get(_KIND)
+        title = ids.get(_NAME, "")
         if pod := pod_name(name, ids):
             return f"Pod {pod}"
         if _SERVICE in ids:
@@ -102,7 +106,8 @@ class Kubernetes(Cloud):
         """A service's cluster IP. Unlike the addresses of its node ports, no router has it."""
         if "/" not in name:
             return ""
-        start, addresses = f"Service_{name.removeprefix('service/')}_", set[str]()
+        start = f"Service_{name.removeprefix('service/')}_"
+        addresses = set[str]()
         for balancer in network.northbound.where(nb.LoadBalancer):
             if start in balancer.name:
                 addresses.update(filter(None, map(without_port, balancer.vips)))
@@ -170,7 +175,8 @@ def _compact(value: object) -> str:
 
 def _add_policy(network: ReadNetwork, need: needs.Allow) -> Proposal:
     """Add a NetworkPolicy for one pod, one peer and one port."""
-    acl, is_ingress = need.acl, need.acl.direction == "to-lport"
+    acl = need.acl
+    is_ingress = need.acl.direction == "to-lport"
     port, way, side, remote = (
         (need.outport, "ingress", "src", need.source) if is_ingress else (need.inport, "egress", "dst", need.destination)
     )
@@ -190,7 +196,9 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Proposal:
         return Proposal(fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols")
 
     label, selector = _labelled(pod)
-    commands, notes, addresses = [label], placeholder_notes(need), address_match(need, side)
+    commands = [label]
+    notes = placeholder_notes(need)
+    addresses = address_match(need, side)
     peer: dict[str, object] = {"ipBlock": {"cidr": prefix(remote)}}
     neighbor = next((each for each in _known_pods(network, port) if remote in map(str, addresses_in(each.addresses))), None)
     if neighbor and (other := _pod(network, neighbor)):
@@ -228,7 +236,8 @@ def _acl_beside(network: ReadNetwork, acl: nb.ACL, priority: int, match: str, ac
 
 def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     """Insert a rule just before the one that denies the packet."""
-    acl, ids = need.acl, need.acl.external_ids
+    acl = need.acl
+    ids = need.acl.external_ids
     group = network.northbound.one(nb.PortGroup, "acls", acl.uuid)
     if not need.number or group is None or not {_NAME, "rule-index"} <= ids.keys():
         return Proposal(advice="put an Allow rule before that rule")
@@ -245,7 +254,8 @@ def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
 
 
 def _add_service_port(network: ReadNetwork, need: needs.Listen) -> Proposal:
-    balancer, ids = need.balancer, ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid)
+    balancer = need.balancer
+    ids = ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid)
     service = ids.get(_SERVICE) if ids.get(f"{_OWN}kind") == "Service" else None
     if not service or not balancer.name.endswith(f"_{need.protocol.upper()}_cluster") or not all(balancer.vips.values()):
         return Proposal(advice=f"use one of these ports, or add {need.protocol}/{need.number} to a Service")

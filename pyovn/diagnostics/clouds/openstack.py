@@ -35,7 +35,8 @@ _CLIENT_PORTS = 32768, 65535
 """The source ports of Linux and Windows."""
 _GROUP_LENGTH = len("pg_") + 36
 _PROJECT = "neutron:project_id"
-_GROUP, _FIREWALL_RULE = "neutron:security_group_id", "neutron:firewall_rule_id"
+_GROUP = "neutron:security_group_id"
+_FIREWALL_RULE = "neutron:firewall_rule_id"
 _DEFAULT_DROP = "neutron_pg_drop"
 """The port group whose ACLs drop the packets that no security group allows."""
 _KIND_BY_KEY = {
@@ -236,15 +237,20 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     subject = f"no {way} rule in the {'stateless ' * is_stateless}security groups of {called(port)}"
     fact = f"{subject} allows {'the reply' if need.is_reply else 'it'}: {some_of([_id(group.name) for group in groups])}"
 
-    group, traffic, numbers, notes = groups[0], need.traffic, str(need.number), placeholder_notes(need)
+    group = groups[0]
+    traffic = need.traffic
+    numbers = str(need.number)
+    notes = placeholder_notes(need)
     if need.is_reply and need.number:
         first, last = _CLIENT_PORTS
-        traffic, numbers = f"{first} <= {need.protocol}.dst <= {last}", f"{first}:{last}"
+        traffic = f"{first} <= {need.protocol}.dst <= {last}"
+        numbers = f"{first}:{last}"
         notes.append("a stateful security group would need no rule for replies")
     if len(group.ports) > 1:
         notes.append(f"the group has {counted(len(group.ports), 'port')}; to open only {called(port)}, give it a group of its own first")
     field, side, remote = ("outport", "src", need.source) if is_ingress else ("inport", "dst", need.destination)
-    match, action = f"{field} == @{group.name} && {address_match(need, side)} && {traffic}", "stateless" if is_stateless else "related"
+    match = f"{field} == @{group.name} && {address_match(need, side)} && {traffic}"
+    action = "stateless" if is_stateless else "related"
     rows = "acl-add", group.name, need.acl.direction, _RULE_PRIORITY, match, f"allow-{action}"
     protocol = "ipv6-icmp" if (need.protocol, need.version) == ("icmp", 6) else need.protocol
     verb = f"openstack security group rule create --{way} --ethertype IPv{need.version} --protocol {protocol}"
@@ -254,14 +260,16 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
 
 def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Proposal:
     """Attach the subnet to the other end's router, if both ends are of one project."""
-    switch, port = network.datapath(need.port.datapath), network.northbound.named(nb.LogicalSwitchPort, need.port.name)
+    switch = network.datapath(need.port.datapath)
+    port = network.northbound.named(nb.LogicalSwitchPort, need.port.name)
     fact = f"the subnet of {need.address} in network {called(switch)} is not attached to a router"
     dhcp = network.northbound.row(nb.DHCPOptions, port.dhcpv4_options) if port and port.dhcpv4_options else None
     is_one_project = need.peer is not None and _project(network, need.peer) == _project(network, need.port)
     routers = {side.datapath for side, _ in network.routers(need.peer.datapath)} if need.peer and is_one_project else set()
     if len(routers) != 1 or dhcp is None or "router" not in dhcp.options or not is_within(need.address, dhcp.cidr):
         return Proposal(fact, advice="choose a router, and add the subnet to it")
-    router, link = network.datapath(routers.pop()).name, f"lrp-{dhcp.uuid}"
+    router = network.datapath(routers.pop()).name
+    link = f"lrp-{dhcp.uuid}"
     gateway = f"{dhcp.options['router']}/{dhcp.cidr.partition('/')[2]}"
     rows = "lrp-add", router, link, "fa:16:3f:00:00:01", gateway, "--", "lsp-add-router-port", switch.name, dhcp.uuid, link
     return _fix(
@@ -274,14 +282,16 @@ def _project(network: ReadNetwork, port: LogicalPort) -> str | None:
 
 
 def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Fix) -> Proposal:
-    route, ids = need.route, ids_of(network, nb.LogicalRouterStaticRoute, uuid=need.route.uuid)
+    route = need.route
+    ids = ids_of(network, nb.LogicalRouterStaticRoute, uuid=need.route.uuid)
     if "neutron:is_ext_gw" in ids:
         return Proposal(advice="correct the gateway of the external subnet")
     if "neutron:is_static_route" not in ids:
         return Proposal(
             advice=f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it there, else in OVN"
         )
-    setting, note = f"destination={route.ip_prefix},gateway={route.nexthop}", f"this reroutes all traffic to {route.ip_prefix}"
+    setting = f"destination={route.ip_prefix},gateway={route.nexthop}"
+    note = f"this reroutes all traffic to {route.ip_prefix}"
     return _fix("", direct.change, "router remove route --route", setting, _id(need.router), note=note)
 
 

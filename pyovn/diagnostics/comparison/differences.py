@@ -362,7 +362,8 @@ def _columns_without_rules(change: Change, datapath: Datapath) -> list[str]:
     if change.uuid == datapath.northbound:
         return [column for column in columns if column not in _RULE_COLUMNS]
     if isinstance(change.old, nb.NBGlobal) and isinstance(change.new, nb.NBGlobal):
-        old, new = change.old.options, change.new.options
+        old = change.old.options
+        new = change.new.options
         return ["options"] if any(old.get(key) != new.get(key) for key in _GLOBAL_OPTIONS) else []
     if change.table is nb.LogicalRouter and change.old and change.new:
         # A disabled router has no datapath that could be compared.

@@ -54,7 +54,8 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
         return [select(table, [condition])[0] for condition in conditions]
 
     def select(table: type[T], conditions: Sequence[list[Any]]) -> list[list[T]]:
-        key, version = (table, str(conditions)), store.version(table)
+        key = (table, str(conditions))
+        version = store.version(table)
         results: list[list[T]] | None = kept.at_version(key, version)
         if results is None:
             found = [_search(store, table, condition) for condition in conditions]
@@ -68,7 +69,9 @@ def _search(store: Store, table: type[T], condition: list[Any]) -> list[T]:
     rows = store.rows(table)
     if not condition:
         return list(rows.values())
-    column, function, value = condition[0], condition[1], plain(condition[2])
+    column = condition[0]
+    function = condition[1]
+    value = plain(condition[2])
     if column == "_uuid":
         return [rows[value]] if value in rows else []
     if function == "==" and not isinstance(value, list | dict):
@@ -80,7 +83,8 @@ def selector(condition: list[Any]) -> Callable[[Table], bool]:
     """The test of whether a row meets a condition with `==` or `includes`, whose value is an atom, a set or a map."""
     if not condition:
         return lambda row: True
-    column, wanted = "uuid" if condition[0] == "_uuid" else condition[0], _as_set(plain(condition[2]))
+    column = "uuid" if condition[0] == "_uuid" else condition[0]
+    wanted = _as_set(plain(condition[2]))
     if condition[1] == "==":
         return lambda row: _as_set(getattr(row, column)) == wanted
     return lambda row: _as_set(getattr(row, column)) >= wanted
@@ -129,7 +133,8 @@ def undone(fetch: Fetch, changes: Iterable[Change]) -> Fetch:
         changed.setdefault(change.table, {})[change.uuid] = change.old
 
     def fetch_old(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
-        old, results = changed.get(table, {}), []
+        old = changed.get(table, {})
+        results = []
         for condition, rows in zip(conditions, fetch(table, conditions, columns)):
             is_selected = selector(condition)
             earlier = [row for row in old.values() if row and is_selected(row)]

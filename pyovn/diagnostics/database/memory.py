@@ -76,7 +76,8 @@ def remembered(function: F) -> F:
 
     @wraps(function)
     def recall(owner: Any, *arguments: Hashable) -> Any:
-        memory, key = owner.memory, (function, arguments)
+        memory = owner.memory
+        key = (function, arguments)
         if memory.current is not None:
             memory.read(key)
         found = memory.results.get(key, memory)

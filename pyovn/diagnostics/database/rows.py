@@ -28,7 +28,8 @@ class _Lookups:
     __slots__ = ("column", "columns", "found", "is_complete", "requests")
 
     def __init__(self, column: str, columns: str) -> None:
-        self.column, self.columns = column, ("_uuid", *columns.split())
+        self.column = column
+        self.columns = ("_uuid", *columns.split())
         self.found: dict[Any, dict[str, Any]] = {}
         self.is_complete = False
         self.requests = 0
@@ -41,7 +42,8 @@ class _Lookups:
 
     def change(self, old: Table | None, new: Table | None) -> Iterator[Any]:
         """Apply the change of a row, and yield the keys whose results have changed."""
-        before, after = self.values(old), self.values(new)
+        before = self.values(old)
+        after = self.values(new)
         is_alike = old and new and all(getattr(old, column) == getattr(new, column) for column in self.columns[1:])
         for value in before ^ after if is_alike else before | after:
             rows = self.found.setdefault(value, {}) if self.is_complete else self.found.get(value, {})
@@ -69,7 +71,8 @@ def conditions_for(table: type[Table], column: str, values: list[Any]) -> list[l
     kind = column_type(table, column)
     if kind.is_map:
         return [[column, "includes", ["map", [list(pair)]]] for pair in values]
-    function, is_empty = "==" if kind.max == 1 else "includes", [column, "==", ["set", []]]
+    function = "==" if kind.max == 1 else "includes"
+    is_empty = [column, "==", ["set", []]]
     return [is_empty if value is None else [column, function, ["uuid", value] if kind.key.ref_table else value] for value in values]
 
 

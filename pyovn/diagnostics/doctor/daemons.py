@@ -169,7 +169,8 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
 
 def _wrong_certificate(node: Node) -> Finding | None:
     """The finding if RBAC refuses the host's writes because its certificate is not for its `system-id`. Without RBAC, any name works."""
-    name, remotes = HostIds.system_id(node.settings), HostIds.ovn_remote(node.settings)
+    name = HostIds.system_id(node.settings)
+    remotes = HostIds.ovn_remote(node.settings)
     if not name or "ssl:" not in remotes:
         return None
     with suppress(CannotCheck):
@@ -232,7 +233,8 @@ def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
 
     def ahead() -> list[str]:
         # Read the hosts' `nb_cfg` values first, because `nb_cfg` may rise between the two reads.
-        numbers, current = progress(), node.counter(SOUTHBOUND, "nb_cfg")
+        numbers = progress()
+        current = node.counter(SOUTHBOUND, "nb_cfg")
         return [name for name, reached in numbers.items() if reached > current]
 
     for top in node.rows(sb.SBGlobal, "options"):
@@ -373,7 +375,8 @@ def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
     """The command that renews a certificate. The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write."""
 
     def is_from_invitation(daemon: str, database: str, *names: str) -> bool:
-        files, written = node.tls_files(daemon, database), [f"{node.ovn_directory}/{name}.pem" for name in names]
+        files = node.tls_files(daemon, database)
+        written = [f"{node.ovn_directory}/{name}.pem" for name in names]
         return path in written and [files.get("certificate"), files.get("ca-cert")] == written
 
     if node.has_northbound_server and is_from_invitation("ovnsb_db", SOUTHBOUND, "central-cert", "pki/switchca/cacert"):

@@ -77,12 +77,14 @@ def conntrack(node: Node) -> Iterator[Finding]:
 def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
     """The finding for a zone. Its limit is raised in the northbound database for a VM, and for a router that has its limit there."""
     number, owner, count, limit = zone
-    problem, evidence = f"the conntrack zone of {owner or number} is full", f"zone {number} has {count} of {limit} connections"
+    problem = f"the conntrack zone of {owner or number} is full"
+    evidence = f"zone {number} has {count} of {limit} connections"
     with suppress(CannotCheck):
         if owner in node.plugged or any(row.logical_port == owner and not row.type for row in node.bound_ports):
             return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
         for row in node.rows(sb.DatapathBinding, "tunnel_key external_ids"):
-            router, is_limited = datapath_of(row), DatapathIds.ct_zone_limit in row.external_ids
+            router = datapath_of(row)
+            is_limited = DatapathIds.ct_zone_limit in row.external_ids
             if router.is_router and is_limited and owner in (f"{router.name}_snat", f"{router.name}_dnat"):
                 return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"

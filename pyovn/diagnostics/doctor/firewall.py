@@ -17,7 +17,10 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck
 
 MAX_DEPTH = 16
-ACCEPT, DROP, RETURN, UNKNOWN = "accept", "drop", "return", "unknown"
+ACCEPT = "accept"
+DROP = "drop"
+RETURN = "return"
+UNKNOWN = "unknown"
 _HOOKS = {False: ("ingress", "prerouting", "input"), True: ("output", "postrouting", "egress")}
 """The hooks that an incoming (False) or outgoing (True) packet passes."""
 _WITHOUT_EFFECT = ("counter", "log", "comment", "notrack", "mangle")
@@ -86,7 +89,9 @@ def _sees(chain: Mapping[str, Any], datagram: Datagram) -> bool:
 
 
 def _nft_block(chain: Mapping[str, Any], datagram: Datagram) -> Block:
-    family, table, name = chain["family"], chain["table"], chain["name"]
+    family = chain["family"]
+    table = chain["table"]
+    name = chain["name"]
     title = f"the chain {name} of the nftables table {family} {table}"
     if table == "firewalld":
         advice = "again with --permanent, and with --zone if the device is not in the default zone"

@@ -59,7 +59,8 @@ def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
     """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's network namespace.
     A veth pair carries only the packets that fit both of its ends.
     """
-    device, mtu = node.plugged[port].name, node.plugged[port].mtu or 0
+    device = node.plugged[port].name
+    mtu = node.plugged[port].mtu or 0
     if isinstance(end := node.other_end(device), Device):
         return Guest(port, min(mtu, end.mtu), 0), "link_netnsid" in node.devices[device]
     return Guest(port, mtu, 0, doubt=str(end or "")), False
@@ -101,10 +102,12 @@ def _redirected(node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], fou
     offers = _offers(node, [vm for vm, _, _ in routes])
     limits = _gateway_mtus(node, {entry.port.datapath for _, entry, _ in routes})
     for vm, entry, gateway in routes:
-        inside, outside = entry.port.logical_port, gateway.port.logical_port
+        inside = entry.port.logical_port
+        outside = gateway.port.logical_port
         reason = f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks redirect-type=bridged"
         guest = found[vm.logical_port]._replace(reason=reason, router_port=inside)
-        hops, own = _next_hops(offers.get(guest.port, {})), set(map(str, addresses_in(entry.port.mac)))
+        hops = _next_hops(offers.get(guest.port, {}))
+        own = set(map(str, addresses_in(entry.port.mac)))
         if hops.get(_EVERYWHERE) in own:
             limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
             condition = f"path MTU discovery fails, because {port} has a gateway_mtu" * (limit < guest.mtu)

@@ -32,7 +32,8 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     """Check that the southbound database listens on the network if there are other hosts, and that at least one of them is registered."""
     if (status := node.settled_clusters.get(SOUTHBOUND)) and conflicting_cluster(node, SOUTHBOUND, status):
         raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
-    listeners, local = listeners_of(node, SERVERS[SOUTHBOUND]), _local_names(node)
+    listeners = listeners_of(node, SERVERS[SOUTHBOUND])
+    local = _local_names(node)
     others = sorted(row.name for row in node.all_chassis if row.name not in local and "is-remote" not in row.other_config)
     closed = [each for each in listeners if each.failure]
     # Only one member of a cluster can have an address that they share.
@@ -113,7 +114,8 @@ def _configured_names(node: Node) -> Iterator[str]:
 
 def _certified_names(node: Node) -> set[str]:
     """The hosts that have a certificate from the CA of `ovn-ctl invite`, and have not been removed."""
-    names, folder = set(), f"{node.ovn_directory}/pki/switchca"
+    names = set()
+    folder = f"{node.ovn_directory}/pki/switchca"
     with suppress(CannotCheck):
         names = set(re.findall(r"^V\t.*/CN=([^\s/]+)", node.system.read(f"{folder}/index.txt"), re.M))
         # Skip lines that end with serial numbers: they belong to a host that was invited again, and list its valid certificates.

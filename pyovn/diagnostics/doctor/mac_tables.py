@@ -32,7 +32,8 @@ def mac_tables(node: Node) -> Iterator[Finding]:
 
 def _learned_on_uplinks(node: Node, bridge: str) -> dict[tuple[int, int], str]:
     """The uplink of each VLAN and MAC address."""
-    devices, learned = {str(row.ofport): row.name for row in uplinks_of(node, bridge)}, {}
+    devices = {str(row.ofport): row.name for row in uplinks_of(node, bridge)}
+    learned = {}
     for line in node.system.ask("ovs-vswitchd", "fdb/show", bridge).splitlines():
         match line.split():
             case [number, vlan, mac, age] if number in devices and vlan.isdecimal() and age != "static":

@@ -94,7 +94,9 @@ def narrow_underlay(node: Node, tunnel: vswitch.Interface, size: int) -> Fault |
 
 def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]:
     """The host's ports on physical networks, by their provider bridge and the uplinks that carry their VLAN."""
-    bridges, uplinks, found = mapped_bridges(node), cache(partial(_uplinks, node)), dict[tuple[str, Way], list[sb.PortBinding]]()
+    bridges = mapped_bridges(node)
+    uplinks = cache(partial(_uplinks, node))
+    found = dict[tuple[str, Way], list[sb.PortBinding]]()
     if bridges and node.plugged:
         for row in node.bound_ports:
             for localnet in node.localnets.get(row.datapath, ()):
@@ -123,7 +125,8 @@ def _underlay(node: Node, device: str, mtu: int) -> Way:
     bridge, own = next(found, ("", None))
     if own is None:
         return Way((Hop(mtu, device),), mtu)
-    uplinks, is_pinned = _uplinks(node, bridge, node.port_of[own.name].tag or 0), bool(own.mtu_request)
+    uplinks = _uplinks(node, bridge, node.port_of[own.name].tag or 0)
+    is_pinned = bool(own.mtu_request)
     # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of unused ones.
     members = () if is_pinned else _hops(uplinks_of(node, bridge))
     hops = members if members and min(members).mtu == mtu else (Hop(mtu, device, is_pinned), *uplinks.hops)
@@ -144,7 +147,8 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     if vm.doubt:
         raise CannotCheck(vm.doubt)
     problem, limit, advice = small_mtu(name, narrowest.name, narrowest.mtu, way.overhead)
-    evidence, needed = f"{vm.port} has the MTU {vm.mtu}, {'' if way.overhead else 'and '}{limit}", vm.mtu + way.overhead
+    evidence = f"{vm.port} has the MTU {vm.mtu}, {'' if way.overhead else 'and '}{limit}"
+    needed = vm.mtu + way.overhead
     evidence += f"; {vm.port} is on a physical network, but {vm.reason}" * bool(vm.reason)
     fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or {advice}"
     fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}" * bool(vm.router_port and is_lost(vm))

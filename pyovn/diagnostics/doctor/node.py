@@ -29,12 +29,15 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 if TYPE_CHECKING:
     from pyovn.diagnostics.probe.tunnel import TunnelResult
 
-SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
+SWITCH = "Open_vSwitch"
+NORTHBOUND = "OVN_Northbound"
+SOUTHBOUND = "OVN_Southbound"
 SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_db"
 """The names of the database servers' files in OVN's run directory."""
 RECOVERY_S = 10
 """How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
-RECENT_S, RECENT_LINES = 60, 200
+RECENT_S = 60
+RECENT_LINES = 200
 FEW_DATAPATHS = 8
 """The number of datapaths whose flows are read one by one. Upstream's server scans all flows for each of them."""
 CONTROLLER_PROTOCOL = "OpenFlow15"
@@ -81,9 +84,12 @@ class Node:
     """A host, a central node, or both. `options` may name the databases (`nb`, `sb`) and TLS files."""
 
     def __init__(self, system: System, env: Mapping[str, str], options: Mapping[str, str]) -> None:
-        self.system, self._env, self._options = system, env, options
+        self.system = system
+        self._env = env
+        self._options = options
         self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
-        self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
+        self._default_southbound = default_sb_db(env)
+        self._rundir = ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._database_directory = paths_of("ovn-", env).dbdir
@@ -386,7 +392,8 @@ class Node:
 
     def tls_options(self, daemon: str) -> dict[str, str]:
         """The TLS files on a daemon's command line; empty if it does not run."""
-        words, files = self.arguments(daemon), {}
+        words = self.arguments(daemon)
+        files = {}
         for word, following in zip(words, [*words[1:], ""]):
             name, _, value = word[2:].partition("=") if word.startswith("--") else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
             files[name] = value or following

@@ -111,7 +111,8 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
         UNDERLAY: down_underlay,
         FLOWS: partial(flows, with_comparison=False),
     }
-    faults, subports = list[LocalFault](), dict[str, list[str]]()
+    faults = list[LocalFault]()
+    subports = dict[str, list[str]]()
     with suppress(CannotCheck):
         host = _host_name(node, has_wrong_endpoint=bool(endpoints.findings))
         for check in CHECKS:

@@ -47,7 +47,9 @@ def uplinks_of(node: Node, bridge: str) -> list[vswitch.Interface]:
 
 def wire_vlan(port: vswitch.Port, vlan: int) -> int | None:
     """The VLAN tag with which an uplink sends its bridge's frames of `vlan`: 0 for no tag, and None if its port drops them."""
-    native, trunks, mode = port.tag or 0, port.trunks, _vlan_mode(port)
+    native = port.tag or 0
+    trunks = port.trunks
+    mode = _vlan_mode(port)
     if vlan == native and mode != "trunk":
         return vlan if mode == "native-tagged" else 0
     return vlan if mode not in _SINGLE_VLAN_MODES and (not trunks or vlan in trunks) else None
@@ -293,7 +295,8 @@ def mappings(node: Node) -> Iterator[Finding]:
     """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need, and a MAC address where
     its routers need one. Of a switch with several localnet ports, it needs only one network.
     """
-    mapped, reported = mapped_bridges(node), set()
+    mapped = mapped_bridges(node)
+    reported = set()
     for localnets, reason in _needed_localnets(node, lambda rows: mapped.keys().isdisjoint(map(network_of, rows))):
         ports = {network_of(row): row.logical_port for row in localnets}
         unused = sorted(mapped.keys() - {network_of(row) for rows in node.localnets.values() for row in rows})

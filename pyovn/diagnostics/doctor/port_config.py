@@ -52,7 +52,8 @@ def _needed(node: Node, bridge: str, dropping: set[int]) -> list[vswitch.Interfa
 
 
 def _dropping(node: Node, bridge: str, interface: vswitch.Interface, action: str) -> Finding:
-    number, port = interface.ofport, InterfaceIds.iface_id(interface.external_ids)
+    number = interface.ofport
+    port = InterfaceIds.iface_id(interface.external_ids)
     problem = f"{bridge} drops all packets {'to' if action == 'forward' else 'from'} {interface.name}"
     # Use the number, because OpenFlow truncates names. Upstream's `mod-port` finds the local port only by its name.
     fix = command(*node.ofctl(bridge), "mod-port", bridge, bridge if number == LOCAL else number, action)

@@ -67,7 +67,8 @@ def devices(node: Node) -> Iterator[Finding]:
 def _wrong_macs(node: Node) -> Iterator[Finding]:
     """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
     for row in node.rows(sb.PortBinding, "logical_port type mac port_security", "logical_port", node.plugged):
-        port, entries = row.logical_port, row.mac
+        port = row.logical_port
+        entries = row.mac
         if row.type or node.plugged[port].error:
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
@@ -86,7 +87,8 @@ def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...
     A device counts as the VM's own only if it has one of those addresses. Otherwise it may just lead to the VM, as a tap device or the
     port of a bridge does.
     """
-    name, ips = interface.name, set(map(str, addresses_in(entries)))
+    name = interface.name
+    ips = set(map(str, addresses_in(entries)))
     if isinstance(end := node.other_end(name), Device) and (end.mac in macs_in(entries) or ips & end.ips):
         return end.mac, f"the other end of the veth pair {name} has that address"
     device = node.devices.get(name, {}) if interface.type == "internal" else {}
@@ -171,7 +173,9 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
 
 
 def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Finding | None:
-    port, device, ours = row.logical_port, interface.name, node.chassis
+    port = row.logical_port
+    device = interface.name
+    ours = node.chassis
     holder = next((host.name for host in node.all_chassis if host.uuid == row.chassis), "")
     if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
         return finding_of(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")

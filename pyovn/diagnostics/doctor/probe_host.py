@@ -150,7 +150,8 @@ class NodeProbeHost:
 
     def _card(self, bridge: str, interface: vswitch.Interface, vlan: int) -> Card | None:
         """None if the card does not carry the bridge's VLAN."""
-        port, device = self._node.port_of[interface.name], self._node.devices[interface.name]
+        port = self._node.port_of[interface.name]
+        device = self._node.devices[interface.name]
         tag = wire_vlan(port, vlan)
         if tag is None:
             return None
@@ -190,7 +191,8 @@ class NodeProbeHost:
     def router_pings(self, port: str, tunnels: Collection[Tunnel]) -> list[RouterPing]:
         """See `ProbeHost`. On a physical network, the other host would answer there, from the router's MAC address."""
         node = self._node
-        binding, vm = self._binding(port), self.vm_port(port)
+        binding = self._binding(port)
+        vm = self.vm_port(port)
         if binding is None or vm is None or vm.device is None or binding.type or not vm.is_bound_here:
             return []
         if binding.datapath in node.localnets or vm.entrance.vlan:
@@ -226,7 +228,8 @@ class NodeProbeHost:
         return frozenset(ip for host in hosts if host.uuid in with_router for ip in host.ips)
 
     def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
-        node, interface = self._node, self._interface(tunnel)
+        node = self._node
+        interface = self._interface(tunnel)
         # Some of eBPF's packets bypass the firewall, so a chain is not blamed for packets that have passed it.
         directions = (False,) if has_left else (True, False)
         for is_outgoing in directions:
@@ -238,7 +241,8 @@ class NodeProbeHost:
         return None
 
     def receiving_fault(self, tunnel: Tunnel, source: str) -> Fault | None:
-        node, interface = self._node, self._interface(tunnel)
+        node = self._node
+        interface = self._interface(tunnel)
         if all(remote_of(row) != source for row in tunnels(node)):
             return tunnel_faults.unknown_source(interface, source, self.name)
         return tunnel_faults.firewall_fault(node, interface, self.name, is_outgoing=False)

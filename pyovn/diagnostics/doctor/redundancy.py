@@ -39,7 +39,8 @@ def clusters(node: Node) -> Iterator[Finding]:
 
 def _absentees(status: ClusterStatus) -> str:
     """A clause about the members that a server without a majority misses. `cluster/kick` cannot remove them until it has one again."""
-    present, names = {member.address for member in status.members if not member.absence}, []
+    present = {member.address for member in status.members if not member.absence}
+    names = []
     for member in status.members:
         if member.absence:
             names.append(f"{member.id} at {member.address}{', which has been replaced' * (member.address in present)}")
@@ -56,7 +57,8 @@ def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str
 
 
 def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Finding:
-    short, file = _SHORT[database], node.database_file(database)
+    short = _SHORT[database]
+    file = node.database_file(database)
     steps = (f"ovn-ctl stop_{short}_ovsdb", command("mv", file, f"{file}.second-cluster"))
     option = f"--db-{short}-cluster-remote-addr=" + Blank("IP")
     advice = f"IP is the address of a member, after `cluster/kick {database} {status.address}` there; "

@@ -145,7 +145,8 @@ def result_of(name: str, check: Test, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     if name in CHECKS and CHECKS[name].needs_flows and node.is_restart_unfinished:
         return Result(name, [], "the restart of the switch is not finished")
-    findings, notes = list[Finding](), list[Finding]()
+    findings = list[Finding]()
+    notes = list[Finding]()
     try:
         for finding in check(node):
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.

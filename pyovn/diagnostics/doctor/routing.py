@@ -91,7 +91,8 @@ def _routers(node: Node, switches: Collection[str]) -> Collection[list[Link]]:
     links = [link for link in links if link.port.datapath in used]
     redirects = {link.redirect.logical_port: link.redirect for link in links if link.redirect}
     physical = {link.side.datapath for link in links if not link.redirect} & node.localnets.keys()
-    receivers, floating = _residents(node, Stage.LS_IN_L2_LKUP, physical), _floating(node, links)
+    receivers = _residents(node, Stage.LS_IN_L2_LKUP, physical)
+    floating = _floating(node, links)
     routers: dict[str, list[Link]] = {}
     for port, side, redirect, _, _ in links:
         receiver = redirect or next((redirects[name] for name, _ in receivers.get(side.logical_port, ()) if name in redirects), None)
@@ -143,7 +144,8 @@ def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[Lin
 
 def _crossing(node: Node, link: Link, links: list[Link]) -> str:
     """The reason why packets of a router port cross the physical network at this host; empty if none do."""
-    name, senders = link.port.logical_port, [vm for vm, _ in _senders(node, links)]
+    name = link.port.logical_port
+    senders = [vm for vm, _ in _senders(node, links)]
     received = [each for each in links if each.receiver and each.receiver.chassis == node.chassis.uuid]
     machines = [row for row in node.ports_on([link.side.datapath]) if row.type in ("", "external") and node.is_elsewhere(row)]
     if machines and link in received:
@@ -164,7 +166,8 @@ def needed_peers(node: Node, candidates: list[Host]) -> list[tuple[Host, str]]:
     if in_zone and (remote := [row for row in node.bindings("type", ["remote"]) if row.chassis in in_zone]):
         local: dict[str, str] = {row.datapath: row.logical_port for row in node.bound_ports}
         gateways = {row.logical_port for row in node.bound_ports}
-        direct, routed = _beyond(node, local, gateways), _beyond(node, _beyond(node, local, {"", *gateways}), {"", *gateways})
+        direct = _beyond(node, local, gateways)
+        routed = _beyond(node, _beyond(node, local, {"", *gateways}), {"", *gateways})
         for row in remote:
             # With ovn-ic, a distributed router on a transit switch needs a gateway chassis instead, which another check reports.
             reached = routed if PortOptions.requested_chassis(row.options) else direct

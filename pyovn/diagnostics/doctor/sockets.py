@@ -95,7 +95,8 @@ def listeners_of(node: Node, server: str) -> list[Listener]:
 
 def _listener_of(row: sb.Connection, *, is_requested: bool) -> Listener:
     """The listener of a Connection row, with its failure if the row itself makes it useless to hosts."""
-    listener, change = Listener(row.target, row.uuid, is_requested), ("ovn-sbctl", "set", "Connection", row.uuid)
+    listener = Listener(row.target, row.uuid, is_requested)
+    change = ("ovn-sbctl", "set", "Connection", row.uuid)
     if row.read_only:
         return listener._replace(failure="it is read-only, and hosts must write", fix=command(*change, "read_only=false"))
     if found := re.fullmatch(r"(ptcp|pssl):(.*[.:].*):(\d+)", row.target):
@@ -158,13 +159,15 @@ def _readdressing(node: Node, server: str, listener: Listener) -> str:
     is_ipv6 = ":" in listener.address
     own = [address for address in own_addresses(node) if (":" in address) == is_ipv6]
     address = own[0] if len(own) == 1 else Blank("IP")
-    address, note = "[" + address + "]" if is_ipv6 else address, f"give this machine {listener.address}"
+    address = "[" + address + "]" if is_ipv6 else address
+    note = f"give this machine {listener.address}"
     if not listener.row:
         kind = "relay_" * (server == RELAY)
         option = [] if kind else ["--db-sb-addr=" + address]
         return with_its_options(f"restart_sb_{kind}ovsdb", *option, advice=f"use its own address, or {note}")
     if server == RELAY or SOUTHBOUND in node.settled_clusters:
-        address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address, and be the only row with this port"
+        address = "[::]" * is_ipv6
+        note = "other servers use the same row, so it should have no address, and be the only row with this port"
     else:
         note = f"and correct the hosts' ovn-remote; or {note}"
     target = joined(":", filter(None, (listener.target.partition(":")[0], str(listener.port), address)))

@@ -71,7 +71,8 @@ def firewall_fault(node: Node, tunnel: vswitch.Interface, host: str, *, is_outgo
 
 def absent_peer(node: Node, tunnel: vswitch.Interface) -> Fault | None:
     """The fault if a peer on the local link has just been sent to, and did not even answer ARP or ND."""
-    peer, route = remote_of(tunnel), route_of(node, tunnel)
+    peer = remote_of(tunnel)
+    route = route_of(node, tunnel)
     if route.keys() & {"gateway", "via"}:
         return None
     neighbors = json.loads(node.system.run("ip", "-j", "neighbor", "show", "to", peer, "dev", route["dev"]))

@@ -36,7 +36,8 @@ MAX_PEERS = 16
 
 def rivals(node: Node) -> list[Host]:
     """The other chassis that have this host's tunnel endpoint."""
-    name, endpoints = HostIds.system_id(node.settings), node.configured.ips
+    name = HostIds.system_id(node.settings)
+    endpoints = node.configured.ips
     return [row for row in node.all_chassis if row.name != name and not row.ips.isdisjoint(endpoints)]
 
 
@@ -87,7 +88,8 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
             wanted = [HAChassisIds.chassis_name(member.external_ids) for member in groups.get(row.ha_chassis_group, ())]
             column = Row("Logical_Router_Port", record, "gateway_chassis")
         elif host := PortOptions.l3gateway_chassis(row.options):
-            wanted, record = [host], router.name or router.northbound
+            wanted = [host]
+            record = router.name or router.northbound
             column = Row("Logical_Router", called(router), "options", router.northbound)
         if record and router.is_router:
             found.setdefault(tuple(sorted(filter(None, wanted))), {})[column] = Gateway(column, record, bool(row.up))
@@ -108,10 +110,12 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
     sides = node.ports_on(row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids)
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side.options) for side in sides)))
     redirects = node.bindings("logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports)))
-    by_name, groups = {row.logical_port: row for row in redirects}, _group_members(node, redirects)
+    by_name = {row.logical_port: row for row in redirects}
+    groups = _group_members(node, redirects)
     unannounced = [row for row in node.all_chassis if not any(flag(row.other_config) for flag in _BETWEEN_ZONES)]
     for row in ports:
-        port, redirect = row.logical_port, PortOptions.chassis_redirect_port(row.options)
+        port = row.logical_port
+        redirect = PortOptions.chassis_redirect_port(row.options)
         if row.type == "patch" and not redirect:
             yield finding_of(without_transit_gateway(port), "it is a distributed port on a transit switch")
         placed = by_name.get(redirect, row)
@@ -154,7 +158,8 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
     if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row.ips)]):
         return
     # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the database.
-    own, problem = node.chassis, "there is no tunnel to the other availability zones"
+    own = node.chassis
+    problem = "there is no tunnel to the other availability zones"
     if not any(ChassisConfig.is_interconn(row.other_config) for row in node.all_chassis):
         evidence = f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has ovn-is-interconn"
         yield Finding(problem, evidence, _INTERCONNECT)
@@ -165,7 +170,8 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
 
 def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:
     """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one for each fix."""
-    own, findings = node.configured, dict[str, Finding]()
+    own = node.configured
+    findings = dict[str, Finding]()
     apart = [host for host in node.all_chassis if host.name != own.name and kind in obstacles(own, host)]
     for peer, port in needed_peers(node, apart):
         finding = finding_of(tunnel_fault(kind, peer, own, node.all_chassis), f"{port} needs that tunnel")
@@ -224,7 +230,8 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     _ = node.switch_version
-    own, peers = node.configured, list(map(remote_of, tunnels(node)))
+    own = node.configured
+    peers = list(map(remote_of, tunnels(node)))
     for at, tunnel in enumerate(tunnels(node)):
         # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound database.
         peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
@@ -245,7 +252,8 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
 
 def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
     """The end of a working tunnel that reports BFD as down on purpose; empty if there is none."""
-    status, on_purpose = tunnel.bfd_status, DIAGNOSTICS[ADMINISTRATIVE]
+    status = tunnel.bfd_status
+    on_purpose = DIAGNOSTICS[ADMINISTRATIVE]
     if status.get("diagnostic") == on_purpose and status.get("forwarding") == "true":
         return "this gateway"
     return f"the gateway {remote_of(tunnel)}" if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose) else ""

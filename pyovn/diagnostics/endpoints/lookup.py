@@ -66,7 +66,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
 
     Raises `Unclear` if the result is ambiguous.
     """
-    port, address = network.port(text), plain_address(text.removeprefix(ADDRESS))
+    port = network.port(text)
+    address = plain_address(text.removeprefix(ADDRESS))
     name, _, own = text.rpartition("@")
     if text == INTERNET.key:
         return INTERNET
@@ -75,7 +76,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if any(is_within(address, each) for each in NO_UNICAST):
         raise Unclear(f"{text} is not a unicast address")
     if name and plain_address(own):
-        end, own = find_end(network, name), plain_address(own)
+        end = find_end(network, name)
+        own = plain_address(own)
         return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
     if address and text.startswith(ADDRESS):
         return End(address, address, None, (address,))
@@ -146,7 +148,8 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
         # The name of a router port means the router itself, so use the router's addresses.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
-    name, addresses = called(port), guest_addresses(network, port) or tuple(map(str, allowed_by(port.security)))
+    name = called(port)
+    addresses = guest_addresses(network, port) or tuple(map(str, allowed_by(port.security)))
     row = network.southbound.one(sb.PortBinding, "logical_port", port.name) if port.kind == "virtual" else None
     holder = network.port(row.virtual_parent or "") if row else None
     return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
@@ -215,7 +218,8 @@ def guest_addresses(network: ReadNetwork, port: LogicalPort) -> tuple[str, ...]:
 
 def free_address(network: ReadNetwork, port: LogicalPort) -> str:
     """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
-    routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
+    routers = [address for _, address in network.routers(port.datapath)]
+    ports = network.ports(port.datapath)
     subnet = next(iter(routers), LINK_LOCAL)
     taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {address.ip for address in routers}
     ip = subnet.ip | (subnet.mask & -subnet.mask or 1 << 32) - 1

@@ -28,7 +28,8 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
     for problem in problems:
         table = tables_of(nb).get(problem.table)
         row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
-        name, ids = getattr(row, "name", "") or "", getattr(row, "external_ids", {})
+        name = getattr(row, "name", "") or ""
+        ids = getattr(row, "external_ids", {})
         cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
         if cloud is None or not isinstance(direct := problem.remedy, Fix) or not direct.details.is_northbound:
             yield problem

@@ -66,7 +66,8 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
     end, *others = meanings(network, text, end)
     if end.port is None or not others:
         return end
-    translated, chosen = others[0], set[End]()
+    translated = others[0]
+    chosen = set[End]()
     owners = translating(network, translated.key)
     for switch in {sender.port.datapath for sender in senders if sender.port}:
         far = distances(network, switch)
@@ -89,7 +90,8 @@ def translating(network: ReadNetwork, address: str) -> list[str]:
 @remembered
 def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
     """The switches and routers that have each load balancer or group of load balancers."""
-    columns, found = ("load_balancer", "load_balancer_group"), dict[str, list[Datapath]]()
+    columns = ("load_balancer", "load_balancer_group")
+    found = dict[str, list[Datapath]]()
     datapaths = {each.northbound: each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding))}
     rows = (row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in network.northbound.where(table, columns=" ".join(columns)))
     for row in rows:
@@ -114,7 +116,8 @@ def router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
 @remembered
 def _balancers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
     """The uuids of the load balancers for each VIP, and of their groups."""
-    groups, by_address = network.northbound.where(nb.LoadBalancerGroup), dict[str, set[str]]()
+    groups = network.northbound.where(nb.LoadBalancerGroup)
+    by_address = dict[str, set[str]]()
     members = {group.uuid: set(group.load_balancer) for group in groups}
     for row in network.northbound.where(nb.LoadBalancer):
         owners: set[str] = {row.uuid, *(group for group, balancers in members.items() if row.uuid in balancers)}

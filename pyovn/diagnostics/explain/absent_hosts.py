@@ -57,7 +57,8 @@ def lagging_hosts(network: ReadNetwork) -> list[Lagging]:
 def needs_tunnel(question: Question) -> bool:
     """Whether the packet or its reply needs a tunnel between a registered host and an absent one."""
     for before, after in (pair for leg in question.legs for pair in pairwise(leg.tables)):
-        is_sent, is_received = before.host and after.packet[HOST] == NO_HOST, after.host and before.packet[HOST] == NO_HOST
+        is_sent = before.host and after.packet[HOST] == NO_HOST
+        is_received = after.host and before.packet[HOST] == NO_HOST
         # Within a router, an absent host may need no tunnel to send, because of `redirect-type=bridged`.
         is_crossing = is_sent or (is_received and not after.datapath.is_router)
         if is_crossing and not any(question.network.localnets(step.datapath.uuid) for step in (before, after)):

@@ -75,7 +75,8 @@ def answer(
     `interfaces` are the Interface rows of the local switch. With a `provenance`, the databases are compared along the path. Raises
     `Unclear` if a name matches no port, or several.
     """
-    network, asked = ReadNetwork(northbound, southbound, provenance=provenance), traffic_of([traffic])
+    network = ReadNetwork(northbound, southbound, provenance=provenance)
+    asked = traffic_of([traffic])
     start = find_end(network, source)
     goal = find_end(network, destination, start)
     if start is None or goal is None:
@@ -136,7 +137,8 @@ def _by_any_address(question: Question, goal: End) -> Answer:
     If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is added as a
     note.
     """
-    start, first = question.start, explain(replace(question, goal=goal))
+    start = question.start
+    first = explain(replace(question, goal=goal))
     if first.reached or question.is_for_one_address:
         return first
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port and start.port]
@@ -166,7 +168,8 @@ def _is_stopped_at(found: Answer, goal: End) -> bool:
 
 def explain(question: Question) -> Answer:
     """Trace the packet and its reply, and explain the result."""
-    network, start = question.network, question.start
+    network = question.network
+    start = question.start
     if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
@@ -274,7 +277,8 @@ def _is_served(question: Question) -> bool:
 
 def _is_to_own_address(question: Question) -> bool:
     """Whether a VM with several addresses sends to one of them. Such packets do not leave the VM."""
-    start, goal = question.start, question.goal
+    start = question.start
+    goal = question.goal
     return start.port is not None and (not set(start.addresses).isdisjoint(goal.addresses) or is_one_vm(question.network, start, goal))
 
 
@@ -282,7 +286,8 @@ def _sent(question: Question) -> list[Question]:
     """One copy of the question for each load balancer backend or ECMP route, with the traces of the request and the reply filled in."""
     if question.entry is None or not question.families:
         return [question]
-    network, ipv6 = question.network, question.ipv6
+    network = question.network
+    ipv6 = question.ipv6
     sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry, is_internet=question.is_from_internet)
     is_inside = is_inside_address(network, question.goal)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
@@ -294,8 +299,10 @@ def _sent(question: Question) -> list[Question]:
 
 def _passing(paths: list[Path]) -> Answer:
     """The answer if the packet and its reply arrive through at least one backend or route. Its fix is for the first that fails."""
-    working, failing = [path.question for path in paths if not path.losses], [path.losses[0] for path in paths if path.losses]
-    question, always = working[0], is_always([path.verdict for path in paths])
+    working = [path.question for path in paths if not path.losses]
+    failing = [path.losses[0] for path in paths if path.losses]
+    question = working[0]
+    always = is_always([path.verdict for path in paths])
     sentence = f"{question.start.name} reaches {question.goal.name}"
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
@@ -322,7 +329,8 @@ def _passing(paths: list[Path]) -> Answer:
 
 def _lost(path: Path) -> Answer:
     """The answer if the packet or its reply is lost. Each row is named once."""
-    question, distinct = path.question, dict[object, Evidence]()
+    question = path.question
+    distinct = dict[object, Evidence]()
     for each in path.losses:
         distinct.setdefault(each.row or each.sentence, each)
     answer = Answer(

@@ -104,7 +104,8 @@ def _is_looked_up(attempts: Sequence[Question]) -> bool:
 
 def _by_ovn(question: Question, to_server: Answer, sentence: str) -> Answer:
     """The *yes* for a query that the VM's own host answers."""
-    network, port = question.network, question.start.port
+    network = question.network
+    port = question.start.port
     assert port is not None
     answer = Answer(to_server.source, to_server.destination, to_server.traffic, sentence, to_server.way[:2])
     late = outdated(network, lambda hosts: hosts & {network.host_of(port)}) if question.on_hosts else ()
@@ -142,7 +143,8 @@ def _is_own_router(question: Question) -> bool:
 
 def _with_doubt_about_server(attempt: Question, answer: Answer) -> Answer:
     """A *yes* is not certain for a private address that is only assumed to be a machine outside."""
-    network, there = attempt.network, attempt.there
+    network = attempt.network
+    there = attempt.there
     if there is None or there.departed is None or there.departed.kind != "localnet" or attempt.goal.port:
         return answer
     server = there.seen_destination

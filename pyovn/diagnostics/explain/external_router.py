@@ -39,7 +39,9 @@ class RoutedBack(NamedTuple):
 def routed_back(stray: Stray, *, needs_reply: bool = True) -> RoutedBack:
     """The outcomes that missing routes could give to packets that have left for a physical network."""
     context, _, left = stray
-    network, receiver, found = context.network, context.receiver, RoutedBack([], [])
+    network = context.network
+    receiver = context.receiver
+    found = RoutedBack([], [])
     if knows_all_routes(network, left.datapath.uuid):
         return found
     # For a `never` line, the analysis of forged packets follows them from a localnet port onto every other segment.
@@ -71,7 +73,9 @@ def _untranslated(stray: Stray, boxes: list[Box]) -> tuple[list[Box], list[Box]]
 def _for_other_machines(stray: Stray) -> Iterator[Box]:
     """The packets for a machine outside that is behind another port, and those that were translated for a VM on a physical network."""
     context, _, left = stray
-    network, receiver, machines = context.network, context.receiver, stated_machines(context.network)
+    network = context.network
+    receiver = context.receiver
+    machines = stated_machines(context.network)
 
     def is_outside(member: PartyMember) -> bool:
         if member.port is None:
@@ -86,7 +90,9 @@ def _for_other_machines(stray: Stray) -> Iterator[Box]:
 
 def _for_physical_router(stray: Stray) -> list[Box]:
     """The packets that a physical router gets, rather than a machine in the subnet that they leave by."""
-    network, left, switch = stray.context.network, stray.left, stray.left.datapath.uuid
+    network = stray.context.network
+    left = stray.left
+    switch = stray.left.datapath.uuid
     near, far = within(left.destination, subnets((own for _, own in network.routers(switch)), ipv6=left.ipv6).ranges(), left.boxes)
     if near:
         for hop in physical_routers(network, switch):
@@ -120,7 +126,8 @@ def _with_known_replies(stray: Stray, switch: str, boxes: list[Box]) -> list[Box
 
 def _failing(stray: Stray, boxes: list[Box], switch: str, macs: dict[int, int | None], *, needs_reply: bool) -> list[Box]:
     """The requests that certainly fail if a physical router sends them to their receivers' next hops on a switch."""
-    context, dimension = replace(stray.context, on_hosts=False), stray.context.receiver.dimension
+    context = replace(stray.context, on_hosts=False)
+    dimension = stray.context.receiver.dimension
     known = {at: mac for at, mac in macs.items() if mac is not None}
     boxes = divide(boxes, dimension, sum(1 << at for at in known))[0]
     if context.answering or not boxes:
@@ -145,7 +152,8 @@ def _answered(context: WalkContext, sent: PacketSet, arrival: PacketSet) -> Iter
 
 def _uncertain(context: WalkContext, sending: Sending) -> Iterator[Box]:
     """The packets whose outcome is unknown for a further reason."""
-    network, journey = context.network, sending.journey(is_request=not context.answering)
+    network = context.network
+    journey = sending.journey(is_request=not context.answering)
     yield from (box for _, boxes in duplicates_on(network, journey) for box in boxes)
     yield from (box for reason in reasons_to_doubt(network, journey) for box in reason.packets)
     yield from (box for reason in not_understood(context) for box in reason.packets)

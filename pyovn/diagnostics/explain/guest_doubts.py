@@ -64,7 +64,8 @@ def sparing_hairpin(question: Question, loss: Evidence) -> Evidence:
     """A loss that is not certain if it comes from the MAC address in the sender's `addresses`, and the sender is a backend of the
     destination. A switch returns such packets without looking up that address.
     """
-    port, there = question.start.port, question.there
+    port = question.start.port
+    there = question.there
     if port is None or there is None or loss.row is None or loss.row.name != port.name:
         return loss
     is_refused = loss.row.column == "port_security" and set(macs_in(port.security)).isdisjoint(macs_in(port.addresses))

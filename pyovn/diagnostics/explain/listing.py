@@ -158,7 +158,8 @@ def _on_doubtful_hosts(network: ReadNetwork, part: Reachability) -> Undecided:
     """The packets that a doubtful host should drop, and those that pass only if it forwards them. Each set has an example answer."""
     results: Undecided = []
     for host in doubtful_hosts(network):
-        dropped, forwarded = list[Box](), list[Box]()
+        dropped = list[Box]()
+        forwarded = list[Box]()
         for step in _steps(part):
             (forwarded if step.uuid else dropped).extend(as_traffic(having(step.fields[HOST], host, -1, step.boxes)[0]))
         for boxes in map(to_others, (subtract(tidy(dropped), part.answered), intersect(tidy(forwarded), part.answered))):
@@ -189,7 +190,9 @@ def passing(question: Question) -> str:
     receiver's VIPs.
     """
     terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
-    network, start, goal = question.network, question.start, question.goal
+    network = question.network
+    start = question.start
+    goal = question.goal
     others = [] if start.port or question.is_for_one_address else aliases(network, goal)
     parts = (Reachability(network, frozenset([start]), frozenset(ends), terms) for ends in ([goal], others) if ends)
     return describe(box for part in parts for box in part.answered)
@@ -225,10 +228,12 @@ def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[B
     for (targets, traffic), (senders, part, box) in by_targets.items():
         known = by_senders.get((senders, traffic), (0, part, box))
         by_senders[senders, traffic] = known[0] | targets, known[1], known[2]
-    ends, rows = _ends(parts) if by_senders else {}, []
+    ends = _ends(parts) if by_senders else {}
+    rows = []
     for (senders, traffic), (targets, part, box) in by_senders.items():
         some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
-        pairs, witness = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count(), part.witness(*_sample(part, box))
+        pairs = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count()
+        witness = part.witness(*_sample(part, box))
         briefly = _briefly(network, some), _briefly(network, others)
         rows.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
     return tuple(sorted(rows, key=lambda line: (-line.pairs, line.senders, line.targets)))

@@ -53,12 +53,14 @@ def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
 
 
 def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    sent = journey.sent
+    entry = network.localnet_at(journey.sent.fields[INPORT])
     if entry is None:
         return
     for number, boxes in cases(sent.source, within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1]):
         address = PortAddress(number, sent.ipv6, -1)
-        fact, exits = missing_place(network, str(address)), inner_exits(network, address)
+        fact = missing_place(network, str(address))
+        exits = inner_exits(network, address)
         if not owners(network, str(address)) and (vms := [each.port for each in behind_vms(network, address) if each.is_likely]):
             yield _needing(may_be_behind(str(address), vms[0]), fact, boxes)
         if all(each.port.datapath != entry.datapath for each in exits):
@@ -89,7 +91,9 @@ def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Evide
 
 def _other_places(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[tuple[LogicalPort, list[Box]]]:
     """The ports behind which the destinations of a step to a localnet port may be, each with the packets that do not get there."""
-    ipv6, switch, destination = journey.sent.ipv6, step.datapath.uuid, step.destination
+    ipv6 = journey.sent.ipv6
+    switch = step.datapath.uuid
+    destination = step.destination
     for address, ports in further_addresses(network, switch).items():
         if boxes := in_networks(destination, [address], step.boxes)[0]:
             numbers = exactly(network.port_number(port.name) for port in ports).ranges()
@@ -130,7 +134,8 @@ def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidenc
 
 
 def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    sent, inport = journey.sent, journey.sent.fields[INPORT]
+    sent = journey.sent
+    inport = journey.sent.fields[INPORT]
     if sent.ipv6 and journey.is_request:
         boxes = in_networks(sent.source, _LINK_LOCAL, in_networks(sent.destination, _LINK_LOCAL, sent.boxes)[0])[1]
         sentence = "a VM sends to a link-local address from its own one; name both, as in PORT@ADDRESS"
@@ -162,7 +167,8 @@ def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
 
 def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The packets that a machine outside decides, because they do not enter the logical network or need not do so."""
-    sent, entry = journey.sent, network.port_at(journey.sent.fields[INPORT])
+    sent = journey.sent
+    entry = network.port_at(journey.sent.fields[INPORT])
     if entry is None:
         return
     if entry.kind == "localnet":

@@ -86,7 +86,8 @@ def _of_policies(question: Question, leg: Leg, step: TraceStep) -> Iterator[Near
     router = question.northbound.row(nb.LogicalRouter, step.datapath.northbound)
     for row in question.northbound.among(nb.LogicalRouterPolicy, "_uuid", router.policies if router else []):
         parts = conjuncts(row.match) if row.action in ("allow", "reroute") else []
-        failing, title = [part for part in parts if not _holds(question, leg, step, part)], f"routing policy {row.priority}"
+        failing = [part for part in parts if not _holds(question, leg, step, part)]
+        title = f"routing policy {row.priority}"
         if parts and not failing:
             yield NearMiss(Miss.PRIORITY, f"{title} would allow it, but has a lower priority")
         elif len(failing) == 1 and row.priority > step.priority:
@@ -154,11 +155,13 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
     """The ACLs that would allow a packet if its port were in their port group. Only the groups count that are empty or have members on
     the switch, because the others belong to other tenants.
     """
-    network, side = question.network, "inport" if step.is_ingress else "outport"
+    network = question.network
+    side = "inport" if step.is_ingress else "outport"
     port = network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT])
     if port is None:
         return
-    prefix, own = f"{step.datapath.key}_", {group.name for group in port_groups(network, port)}
+    prefix = f"{step.datapath.key}_"
+    own = {group.name for group in port_groups(network, port)}
     names = {
         row.name.removeprefix(prefix) for row in question.southbound.where(sb.PortGroup, columns="name") if row.name.startswith(prefix)
     }
@@ -180,7 +183,8 @@ def _is_membership(condition: str, side: str, group: str) -> bool:
 
 def _searched_groups(question: Question, step: TraceStep, named: list[str]) -> Iterator[str]:
     """The port groups in which an ACL for a packet was looked for, besides that of the dropping ACL and those already `named`."""
-    port, deciding = question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT]), acl_behind(question, step)
+    port = question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT])
+    deciding = acl_behind(question, step)
     names = [group.name for group in port_groups(question.network, port) if not deciding or group.name != deciding.holder]
     names = [name for name in names if name not in named]
     if port and names and not cloud_on_path(question):

@@ -58,10 +58,13 @@ def notes(question: Question) -> Iterator[str]:
 
 def _outer_addresses(question: Question) -> Iterator[str]:
     """Notes on a destination that may be a lost VIP or floating IP, and on a floating IP that no host announces."""
-    network, there, goal = question.network, question.there, question.goal
+    network = question.network
+    there = question.there
+    goal = question.goal
     if there is None or not there.arrived:
         return
-    address, exit_port = there.destination, there.departed
+    address = there.destination
+    exit_port = there.departed
     if exit_port and exit_port.kind == "localnet" and not goal.port and address == there.seen_destination:
         is_near = any(is_within(address, own.with_length) for _, own in network.routers(exit_port.datapath))
         is_known = address in stated_machines(network) or address in map(str, external_gateways(network, exit_port.datapath))
@@ -86,7 +89,8 @@ def _translations(question: Question) -> Iterator[str]:
 
 def _empty_balancers(question: Question) -> Iterator[str]:
     """A note on the load balancers without VIPs, if no row has the destination of a request."""
-    there, goal = question.there, question.goal
+    there = question.there
+    goal = question.goal
     if there is None or goal.port or is_on_internet(question.network, goal) or is_inside_address(question.network, goal):
         return
     if not there.is_refused and (not there.arrived or is_private(there.destination)):
@@ -161,7 +165,8 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
 def _narrow_tunnels(question: Question) -> Iterator[str]:
     """Notes on local tunnels whose egress device has too small an MTU."""
     for near, far in (pair for leg in question.legs for pair in tunnels(question, leg)):
-        row, added = own_tunnel(question, near, far), overhead(question, far)
+        row = own_tunnel(question, near, far)
+        added = overhead(question, far)
         if row is not None and row.mtu:
             device = f"{row.status.get('tunnel_egress_iface')} of {host_name(question, near)}"
             yield from _too_long(question, "the tunnels", device, row.mtu, added)

@@ -143,7 +143,8 @@ def _ends(sending: Sending) -> list[PacketSet]:
 
 
 def _steps(packets: PacketSet) -> list[tuple[Datapath, sb.LogicalFlow, list[Bits]]]:
-    found, trail = [], packets.trail
+    found = []
+    trail = packets.trail
     while trail is not None:
         found.append(trail[1:])
         trail = trail[0]
@@ -190,7 +191,8 @@ def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] =
     for datapath, flow, fields in steps:
         row = notes.get(flow.uuid) or sb.LogicalFlow()
         seen = [number_in(value, packet) for value in fields] if packet else cast("PacketFields", fields)
-        stage, hint = FlowIds.stage_name(row.external_ids), FlowIds.stage_hint(row.external_ids)
+        stage = FlowIds.stage_name(row.external_ids)
+        hint = FlowIds.stage_hint(row.external_ids)
         if flow.match:
             columns = flow.uuid, flow.priority, flow.match, flow.actions
             tables.append(TraceStep(datapath, seen, *columns, stage, hint, row.flow_desc or "", flow.table_id))

@@ -27,7 +27,8 @@ def hops(question: Question, leg: Leg | None) -> tuple[Hop, ...]:
 
 
 def _place(question: Question, passed: list[TraceStep]) -> Hop:
-    first, last = passed[0], passed[-1]
+    first = passed[0]
+    last = passed[-1]
     ports = (question.network.port_at(number) for number in (first.packet[INPORT], last.packet[OUTPORT]))
     kind = "router" if first.datapath.is_router else "switch"
     inport, outport = (port.name if port else "" for port in ports)

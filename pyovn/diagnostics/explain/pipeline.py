@@ -71,7 +71,8 @@ def _path(trace: PacketTrace) -> str:
 
 def _failure(outcome: Outcome) -> str:
     trace = outcome.traces[-1]
-    name, is_ipv6 = _PACKETS[trace.sent.step], trace.sent.is_ipv6
+    name = _PACKETS[trace.sent.step]
+    is_ipv6 = trace.sent.is_ipv6
     if trace.unresolved is not None:
         return f"{trace.path[0]} cannot send {name}, because its next hop {text_of(trace.unresolved, ipv6=is_ipv6)} does not answer"
     if trace.received is None:

@@ -183,7 +183,8 @@ class Question(Value, frozen=True):
         Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row. This router's
         equal row is then returned.
         """
-        row, router = self.northbound.hinted(kind, table.hint), self.northbound.row(nb.LogicalRouter, table.datapath.northbound)
+        row = self.northbound.hinted(kind, table.hint)
+        router = self.northbound.row(nb.LogicalRouter, table.datapath.northbound)
         if row is None and router is not None and table.hint:
             # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows for one that matches
             # the flow.

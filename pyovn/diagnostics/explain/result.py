@@ -45,7 +45,8 @@ class Verdict(Enum):
     NO = False, True
 
     def __init__(self, reached: bool, certain: bool) -> None:
-        self.reached, self.certain = reached, certain
+        self.reached = reached
+        self.certain = certain
 
 
 class Target(Enum):

@@ -27,7 +27,8 @@ def crossings(network: ReadNetwork, journey: Journey) -> Iterator[Crossing]:
     """The packets of a journey that change segments."""
     left: dict[Segment, list[Box]] = {}
     for step in switch_outputs(journey):
-        inport, outport = step.fields[INPORT], step.fields[OUTPORT]
+        inport = step.fields[INPORT]
+        outport = step.fields[OUTPORT]
         if left and (entry := segment_at(network, inport)):
             yield from _crossing(step, l2_segment(network, entry), left)
         if port := network.localnet_at(outport):

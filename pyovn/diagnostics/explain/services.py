@@ -39,7 +39,8 @@ from pyovn.packet.address import link_local
 from pyovn.packet.flow import TCP
 from pyovn.schemas import nb
 
-_METADATA, _METADATA6 = "169.254.169.254", 0xFE80 << 112 | 0xA9FEA9FE
+_METADATA = "169.254.169.254"
+_METADATA6 = 0xFE80 << 112 | 0xA9FEA9FE
 _HTTP = PacketKind(TCP, CLIENT_PORT, 80)
 _DOMAIN_OPTIONS = ("domain_search_list", "domain_search", "domain_name")
 
@@ -57,7 +58,8 @@ def about_service(question: Question, service: str, name: str = "") -> Answer:
 
 
 def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
-    switch, host = question.network.datapath(port.datapath), host_name(question, question.network.host_of(port))
+    switch = question.network.datapath(port.datapath)
+    host = host_name(question, question.network.host_of(port))
     return Hop("port", called(port), host), Hop("switch", called(switch), host, port.name, "", switch.northbound)
 
 
@@ -74,7 +76,8 @@ def _options(question: Question, port: LogicalPort, *, ipv6: bool) -> nb.DHCPOpt
 
 def _dhcp(question: Question, port: LogicalPort) -> Answer:
     """Yes only if the VM gets an address of each family that its port has."""
-    gains, failures = [], []
+    gains = []
+    failures = []
     for ipv6 in (False, True):
         addresses = [each for each in ips_of(port) if (":" in each) == ipv6 and each in question.start.addresses]
         if addresses:
@@ -88,7 +91,8 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
     if gains and not failures:
         late = tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})) if question.on_hosts else ()
         return judged(Answer(question.start.name, "dhcp", "dhcp", sentence, _way(question, port)), late)
-    row, is_certain = Row("Logical_Switch_Port", port.name, "addresses"), not _may_have_other_server(question, port)
+    row = Row("Logical_Switch_Port", port.name, "addresses")
+    is_certain = not _may_have_other_server(question, port)
     first, *others = failures or [
         Evidence(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=lost_if(is_certain))
     ]
@@ -122,7 +126,8 @@ def _may_have_other_server(question: Question, port: LogicalPort) -> bool:
 def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Evidence:
     """The address that OVN offers, of these of one family, or the reason why it offers none."""
     ipv6 = ":" in addresses[0]
-    version, options = f"v{6 if ipv6 else 4}", _options(question, port, ipv6=ipv6)
+    version = f"v{6 if ipv6 else 4}"
+    options = _options(question, port, ipv6=ipv6)
     row = Row("Logical_Switch_Port", port.name, f"dhcp{version}_options")
     if options is None:
         fact = f"{called(port)} has no DHCP{version} options"
@@ -150,7 +155,8 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
 
 def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Evidence]:
     """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at `receiver`."""
-    network, mac = question.network, mac_in(port.addresses)
+    network = question.network
+    mac = mac_in(port.addresses)
     client = PartyMember(port, PortAddress(link_local(mac) if target.ipv6 else 0, target.ipv6, -1, mac))
     walk = sent_on_link(network, [client], target, kind.box(ipv6=target.ipv6), tracing=True)
     arrives = any(network.port_at(last.fields[OUTPORT]) is receiver for last in walk.delivered)
@@ -169,7 +175,8 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
 
 
 def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Evidence:
-    row, version = acl.row, 6 if target.ipv6 else 4
+    row = acl.row
+    version = 6 if target.ipv6 else 4
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     if row.direction != "from-lport":
         return Evidence(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
@@ -216,8 +223,10 @@ def metadata_request(question: Question) -> Question:
 
 def _metadata(question: Question, port: LogicalPort) -> Answer:
     """The service is behind a port of type localport, to which DHCP gives the VM a route."""
-    network, has_ipv4 = question.network, bool(question.start.family(ipv6=False))
-    lease, servers = _options(question, port, ipv6=False), network.ports(port.datapath, "localport")
+    network = question.network
+    has_ipv4 = bool(question.start.family(ipv6=False))
+    lease = _options(question, port, ipv6=False)
+    servers = network.ports(port.datapath, "localport")
     hop = dict(routing_tables(lease.options)[0]).get(f"{_METADATA}/32") if lease else None
     server = next((each for each in servers if {hop, _METADATA} & set(ips_of(each)) or not has_ipv4), None)
     if server is None:

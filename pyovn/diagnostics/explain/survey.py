@@ -68,7 +68,8 @@ class Reachability:
 
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
         self._network = network
-        self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
+        self.senders = _numbered(network, senders)
+        self.targets = _numbered(network, targets)
         own = _between(network, _within_one_vm(network, senders, targets))
         self.asked = subtract([(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own)
         self.passages = list(_passages(network, senders, targets, terms))
@@ -145,7 +146,9 @@ class Reachability:
         leaves OVN untranslated is omitted.
         """
         for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
-            outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
+            outport = each.fields[OUTPORT]
+            address = each.destination
+            port = each.fields[slot.TP_DST]
             there = context.network.port_at(outport)
             for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
                 text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
@@ -158,8 +161,11 @@ class Reachability:
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
             hop = passage.first_hop(packet)
             if hop is not None:
-                start, goal = passage.context.sender.members[sender], passage.context.receiver.members[target]
-                version, source, destination = 6 if start.address.ipv6 else 4, str(start.address), str(goal.address)
+                start = passage.context.sender.members[sender]
+                goal = passage.context.receiver.members[target]
+                version = 6 if start.address.ipv6 else 4
+                source = str(start.address)
+                destination = str(goal.address)
                 words = {
                     "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
                     "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
@@ -170,7 +176,8 @@ class Reachability:
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
-        source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
+        source = passage.context.sender.members[sender].address
+        destination = passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
 
 

@@ -52,7 +52,9 @@ _GATEWAYS = ("chassisredirect", "l3gateway", "l2gateway", "external")
 
 def connection_of(attempts: Sequence[Question]) -> Connection:
     """The connection for a question, from its traces through each backend or route. Raises `NoTwin`."""
-    question, network, there = attempts[0], attempts[0].network, attempts[0].there
+    question = attempts[0]
+    network = attempts[0].network
+    there = attempts[0].there
     if there is None or not there.next_hop:
         raise NoTwin("the sender has no route")
 
@@ -123,7 +125,8 @@ def _datapaths(question: Question, there: Leg, legs: list[Leg]) -> set[str]:
 
 def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[LogicalPort]) -> list[Identity]:
     """The sender, the VMs that may get its packets, and a machine for each physical network."""
-    network, sender = question.network, _sender(question, there, ports)
+    network = question.network
+    sender = _sender(question, there, ports)
     receivers = {question.goal.port, *(leg.departed for leg in legs)}
     for address in translated_to(network, there.destination):
         receivers.update(owners(network, address))
@@ -141,7 +144,8 @@ def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[Logic
 
 def _with_neighbors(network: ReadNetwork, datapaths: set[str]) -> set[str]:
     """These datapaths and those that they lead to, without the other tenants behind a physical network or a hub."""
-    found, unvisited = set(datapaths), sorted(datapaths)
+    found = set(datapaths)
+    unvisited = sorted(datapaths)
     while unvisited:
         datapath = unvisited.pop()
         neighbors = links(network).get(datapath, set())
@@ -152,7 +156,8 @@ def _with_neighbors(network: ReadNetwork, datapaths: set[str]) -> set[str]:
 
 
 def _sender(question: Question, there: Leg, ports: list[LogicalPort]) -> Identity:
-    port, network = question.start.port, question.network
+    port = question.start.port
+    network = question.network
     if port is None:
         return _outside(question, there.port, ports)
     attachment = _attachment(network, port, None)
@@ -190,7 +195,8 @@ def _machine(question: Question, port: LogicalPort, attachment: Attachment, arri
 
 def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) -> Identity:
     """One machine for all those behind a port to a physical network. It has each address that is not known to be elsewhere."""
-    network, (name, vlan) = question.network, l2_segment(question.network, port)
+    network = question.network
+    name, vlan = l2_segment(question.network, port)
 
     def has_ip(ip: int) -> bool:
         text = text_of(ip, ipv6=question.ipv6)
@@ -214,7 +220,9 @@ class _Behavior:
     """The machines use the next hops that the engine has found, and the physical routers those of the model of the outside."""
 
     def __init__(self, question: Question, legs: list[Leg], machines: list[Identity]) -> None:
-        self._question, self._machines, self._destination = question, machines, address_of(legs[0].destination).ip
+        self._question = question
+        self._machines = machines
+        self._destination = address_of(legs[0].destination).ip
         self._ports = {leg.tables[-1].packet[slot.TP_DST] for leg in legs if leg.arrived}
         """The L4 ports on which the receivers listen, if the engine has found any."""
         self._unrouted = {(address_of(leg.source).ip, address_of(leg.destination).ip) for leg in legs if not leg.next_hop}
@@ -224,7 +232,8 @@ class _Behavior:
         leg = self._routes.get((packet.source, packet.destination))
         if leg is None:
             return None
-        hop, network = address_of(leg.next_hop).ip, self._question.network
+        hop = address_of(leg.next_hop).ip
+        network = self._question.network
         subnets = [own for _, own in network.routers(leg.port.datapath) if own.covers(PortAddress(hop, packet.is_ipv6, -1))]
         if leg.port.kind not in PHYSICAL or not subnets or subnets[0].covers(PortAddress(packet.source, packet.is_ipv6, -1)):
             return NextHop(hop, packet.source)
@@ -247,7 +256,8 @@ class _Behavior:
 
     def _has_route_from_internet(self, packet: Packet) -> bool:
         """Whether a packet's source is public, or on a provider network, whose router may translate it."""
-        source, network = PortAddress(packet.source, packet.is_ipv6, -1), self._question.network
+        source = PortAddress(packet.source, packet.is_ipv6, -1)
+        network = self._question.network
         if not is_private(str(source)):
             return True
         for switch in physical_ports(network):
@@ -258,7 +268,8 @@ class _Behavior:
         return False
 
     def forwards(self, machine: Identity, packet: Packet) -> Iterator[tuple[Identity, NextHop]]:
-        network, destination = self._question.network, PortAddress(packet.destination, packet.is_ipv6, -1)
+        network = self._question.network
+        destination = PortAddress(packet.destination, packet.is_ipv6, -1)
         outside = {(each.attachment.network, each.attachment.vlan): each for each in self._machines if each.mac == UNKNOWN_MAC}
         ports = (port for port in chain(*physical_ports(network).values()) if outside.get(l2_segment(network, port)) is machine)
         for router in dict.fromkeys(router for port in ports for router in routers_on(network, port.datapath)):

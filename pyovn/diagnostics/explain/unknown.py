@@ -63,7 +63,8 @@ def not_followed(network: ReadNetwork, part: Reachability) -> Undecided:
 
 def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reachability, Undecided]:
     """The parts with the twin's corrections, each with the packets whose outcome stays unknown."""
-    results, twins = {}, iter(range(MAX_TWINS))
+    results = {}
+    twins = iter(range(MAX_TWINS))
     for part in parts:
         reasons = [(passage, reason) for passage in part.passages for reason in _reasons(network, passage)]
         unknown = _unknown(network, part, [(passage, reason) for passage, reason in reasons if reason.fate is not Fate.UNMODELLED])
@@ -79,7 +80,8 @@ def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reacha
 
 def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
     """Split packets into sets that one packet can stand for: they have the same outcome in the engine, and the same hosts."""
-    sender, receiver = passage.context.sender, passage.context.receiver
+    sender = passage.context.sender
+    receiver = passage.context.receiver
     for same_outcome in (intersect(boxes, passage.answered), subtract(boxes, passage.answered)):
         for _, from_host in cases(sender.host, tidy(same_outcome)):
             to_addresses, to_ports = divide(from_host, TARGET, receiver.portless | receiver.external)
@@ -148,7 +150,8 @@ def _for_other_backends(stray: Stray) -> list[Box]:
     context, sent, left = stray
     if context.answering or not isinstance(left.destination, int):
         return []
-    backend, receiver = text_of(left.destination, ipv6=left.ipv6), context.receiver
+    backend = text_of(left.destination, ipv6=left.ipv6)
+    receiver = context.receiver
     others = sum(1 << at for at, member in receiver.members.items() if member.port and backend not in ips_of(member.port))
     return divide(equal(left.destination, sent.destination, left.boxes)[1], receiver.dimension, others)[0]
 
@@ -175,7 +178,8 @@ def may_be_outside(network: ReadNetwork, address: str) -> bool:
     An address in a router's subnet may be outside if that logical switch leads outside. Any other address may be outside if it is
     public, or if any logical switch leads outside.
     """
-    parsed, switches = address_of(address), [each.uuid for each in network.switches()]
+    parsed = address_of(address)
+    switches = [each.uuid for each in network.switches()]
     own_switches = [each for each in switches if any(own.covers(parsed) for _, own in network.routers(each))]
     if not own_switches and not is_private(address):
         return True

@@ -8,7 +8,10 @@ from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.result import Answer, Verdict
 
-YES, UNCONFIRMED, UNKNOWN, NO = Verdict.YES, Verdict.UNCONFIRMED, Verdict.UNKNOWN, Verdict.NO
+YES = Verdict.YES
+UNCONFIRMED = Verdict.UNCONFIRMED
+UNKNOWN = Verdict.UNKNOWN
+NO = Verdict.NO
 
 _CHANGES = {
     YES: {
@@ -49,7 +52,10 @@ def is_always(verdicts: Collection[Verdict]) -> bool | None:
 
 def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
     """An answer with further evidence. The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes."""
-    verdict, deciding, notes, missing = answer.verdict, None, list[str](), list(answer.missing)
+    verdict = answer.verdict
+    deciding = None
+    notes = list[str]()
+    missing = list(answer.missing)
     for each in evidence:
         before, verdict = verdict, verdict_after([each], verdict)
         if verdict is before or verdict is UNCONFIRMED:

@@ -28,7 +28,8 @@ class Edit(NamedTuple):
 
 
 def edits_of(change: Change) -> Iterator[Edit]:
-    key, referring = (change.table, change.uuid), references(change.table)
+    key = (change.table, change.uuid)
+    referring = references(change.table)
     if change.old is None or change.new is None:
         row = change.old or change.new
         if row is not None and is_root(change.table):
@@ -37,7 +38,8 @@ def edits_of(change: Change) -> Iterator[Edit]:
                 yield from (Edit(key, column, member) for member in elements(row, column))
         return
     for column in changed_columns(change):
-        old, new = getattr(change.old, column), getattr(change.new, column)
+        old = getattr(change.old, column)
+        new = getattr(change.new, column)
         if isinstance(old, dict):
             yield from (Edit(key, column, name) for name in sorted({name for name, _ in old.items() ^ new.items()}))
         elif isinstance(old, tuple) and (column in referring or max(len(old), len(new)) > FEW_VALUES):
@@ -80,7 +82,8 @@ def _value(now: Any, old: Any, members: set[Any]) -> Any:
 
 def _consistent(rows: Rows) -> Rows:
     """Drop the rows that no root leads to, and the references to missing rows."""
-    found, waiting = {}, [key for key in rows if is_root(key[0])]
+    found = {}
+    waiting = [key for key in rows if is_root(key[0])]
     while waiting:
         key = waiting.pop()
         if key in rows and key not in found:
@@ -97,13 +100,15 @@ def _consistent(rows: Rows) -> Rows:
 
 def aligned(older: Rows, newer: Rows) -> Rows:
     """The older state, in which each row that was later deleted and made again has its new uuid. Restoring a backup does that to all."""
-    gone, come = _by_identity(older, newer), _by_identity(newer, older)
+    gone = _by_identity(older, newer)
+    come = _by_identity(newer, older)
     uuids = {old: new for identity, some in gone.items() for old, new in zip(some, come.get(identity, ()))}
     if not uuids:
         return older
     found = {}
     for key, row in older.items():
-        values, uuid = values_of(row), uuids.get(key, key)[1]
+        values = values_of(row)
+        uuid = uuids.get(key, key)[1]
         for column, reference in references(key[0]).items():
             held = tuple(sorted(uuids.get((reference.target, each), (None, each))[1] for each in elements(row, column)))
             values[column] = held if reference.is_set else next(iter(held), None)
@@ -114,10 +119,12 @@ def aligned(older: Rows, newer: Rows) -> Rows:
 
 def _by_identity(rows: Rows, others: Rows) -> dict[Hashable, list[Key]]:
     """The rows that the other state lacks. A row is identified by its name, or else by its parent and its values."""
-    holders, found = parents(rows), dict[Hashable, list[Key]]()
+    holders = parents(rows)
+    found = dict[Hashable, list[Key]]()
 
     def identity(key: Key) -> Hashable:
-        table, row = key[0], rows[key]
+        table = key[0]
+        row = rows[key]
         if table.__table__ == "NB_Global" or (name_of(row) and table.__table__ != "ACL"):
             return table, name_of(row)
         return table, identity(holders[key]) if key in holders else None, _own_values(row)

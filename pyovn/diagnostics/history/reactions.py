@@ -15,7 +15,8 @@ from pyovn.schemas.nb_settings import RouteIds
 
 REACTION_MS = 15_000
 """The time after a transaction in which a daemon's change counts as its consequence. BFD needs a few seconds."""
-NORTHD, INTERCONNECTION = "ovn-northd", "ovn-ic"
+NORTHD = "ovn-northd"
+INTERCONNECTION = "ovn-ic"
 
 
 def daemon_of(cause: Cause) -> str:
@@ -42,7 +43,8 @@ def trigger_of(timeline: Timeline, position: int, suspects: Suspects) -> Cause |
         commit = timeline.commits[earlier]
         if timeline.commits[position].date_ms - commit.date_ms > REACTION_MS:
             break
-        older, newer = timeline.rows(earlier), timeline.rows(earlier + 1)
+        older = timeline.rows(earlier)
+        newer = timeline.rows(earlier + 1)
         edits = list(filter(suspects.has, edits_between(older, newer))) if suspects.has_commit(commit) else []
         cause = Cause(commit, Difference(older, newer, edits, is_smallest=False))
         if edits and not daemon_of(cause):

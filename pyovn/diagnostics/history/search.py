@@ -61,7 +61,8 @@ class Search:
     """
 
     def __init__(self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str], positions: Sequence[int] = ()) -> None:
-        self.timeline, self.test = timeline, test
+        self.timeline = timeline
+        self.test = test
         self.now = test(timeline.present)
         self.outcomes = {timeline.end: self.now}
         """The tested states, by position."""
@@ -102,7 +103,8 @@ class Search:
     def suspects(self, limit: int) -> Iterator[Cause]:
         """The latest commits that change rows near the path, with these edits. No test has shown that they matter."""
         for position in self._suspect_positions(limit):
-            older, newer = self.timeline.rows(position), self.timeline.rows(position + 1)
+            older = self.timeline.rows(position)
+            newer = self.timeline.rows(position + 1)
             edits = list(filter(self._suspects.has, edits_between(older, newer)))
             yield Cause(self.timeline.commits[position], Difference(older, newer, edits, is_smallest=False))
 
@@ -176,7 +178,8 @@ class Search:
 
     def _attributed(self, difference: Difference, start: int) -> list[Cause]:
         """Divide edits by the last commit from `start` on that has made them, the earliest commit first."""
-        keys, made_at = {edit.key for edit in difference.edits}, dict[Edit, int]()
+        keys = {edit.key for edit in difference.edits}
+        made_at = dict[Edit, int]()
         for position in range(start, self.timeline.end):
             for change in self.timeline.commits[position].changes:
                 if (change.table, change.uuid) in keys:
@@ -199,11 +202,13 @@ def smallest(edits: list[Edit], suffice: Callable[[list[Edit]], bool]) -> tuple[
     """
     needed: list[Edit] = []
     while edits and len(needed) < MAX_EDITS:
-        too_few, enough = 0, len(edits)
+        too_few = 0
+        enough = len(edits)
         while enough - too_few > 1:
             count = min(2 * too_few + 1, (too_few + enough) // 2)
             too_few, enough = (too_few, count) if suffice([*needed, *edits[:count]]) else (count, enough)
-        needed, edits = [*needed, edits[enough - 1]], edits[: enough - 1]
+        needed = [*needed, edits[enough - 1]]
+        edits = edits[: enough - 1]
         if edits and suffice(needed):
             return needed, True
     return [*needed, *edits], not edits

@@ -27,7 +27,9 @@ class Timeline:
     """State 0 is the one before the first commit, and state N follows commit N - 1. The last state is the present."""
 
     def __init__(self, present: Rows, commits: Sequence[PastCommit]) -> None:
-        self.present, self.commits, self.end = present, commits, len(commits)
+        self.present = present
+        self.commits = commits
+        self.end = len(commits)
         self._rows, self._position = dict(present), self.end
 
     def rows(self, position: int) -> Rows:
@@ -90,7 +92,8 @@ def state_in(database: Database) -> Rows:
 
 def timeline_of(database: Database, commits: Sequence[PastCommit]) -> Timeline:
     """The timeline of a file's database and commits. Commits that leave the state as it is are left out."""
-    classes, is_newer = tables_of(nb), bool(_origin(database))
+    classes = tables_of(nb)
+    is_newer = bool(_origin(database))
     fitters = {name: row_fitter(classes, data) for name, data in database.tables.items()}
 
     def fitted(row: Table | None) -> Rows:

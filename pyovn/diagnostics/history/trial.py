@@ -79,7 +79,10 @@ class Trial:
         `holders` names the VM that has each virtual port now, which is assumed for all states. `renamed` has the former names
         of ports, which their interfaces are assumed to have still.
         """
-        self.preview, self._rows, self._ask, self._holders = preview, rows, ask, holders
+        self.preview = preview
+        self._rows = rows
+        self._ask = ask
+        self._holders = holders
         self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
         self._renamed = renamed
         self._refused = self._refused_ports()
@@ -96,14 +99,17 @@ class Trial:
         """Compile a state. The preview then describes the step from the previous state. Raises `OvsdbError` and changes nothing if the
         state is invalid.
         """
-        preview, database = self.preview, self.preview.stores[0].database
+        preview = self.preview
+        database = self.preview.stores[0].database
         changes = list(changes_between(self._rows, rows))
         # ovn-northd inserts an NB_Global row into a database that has none.
         own = [row for row in preview.stores[0].rows(nb.NBGlobal).values() if (nb.NBGlobal, row.uuid) not in self._rows]
         changes += (Change(nb.NBGlobal, row.uuid, row, None) for row in own)
-        preview.northbound, preview.southbound = [], []
+        preview.northbound = []
+        preview.southbound = []
         database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
-        self._rows, preview.rows = rows, changes
+        self._rows = rows
+        preview.rows = changes
         preview.transact([])
         if updates := [
             *self._lost_bindings(),
@@ -157,7 +163,8 @@ class Trial:
 
     def _former_bindings(self) -> list[Update]:
         """Bind the ports that have their former names to the hosts that they request, or else to any host with a VM."""
-        southbound, updates = self.preview.stores[1], []
+        southbound = self.preview.stores[1]
+        updates = []
         usual = min((row.chassis for row in self._bound.values() if row.chassis and not row.type), default=None)
         for name in self._renamed:
             for row in southbound.find(sb.PortBinding, "logical_port", name):
@@ -167,8 +174,10 @@ class Trial:
 
     def _gateways(self) -> dict[str, tuple[sb.PortBinding, str | None]]:
         """Each port of a gateway by name, with the registered chassis that has the highest priority for it."""
-        southbound, found = self.preview.stores[1], dict[str, tuple[sb.PortBinding, str | None]]()
-        groups, members = southbound.rows(sb.HAChassisGroup), southbound.rows(sb.HAChassis)
+        southbound = self.preview.stores[1]
+        found = dict[str, tuple[sb.PortBinding, str | None]]()
+        groups = southbound.rows(sb.HAChassisGroup)
+        members = southbound.rows(sb.HAChassis)
         hosts = {row.name: row.uuid for row in southbound.rows(sb.Chassis).values()}
         for row in southbound.rows(sb.PortBinding).values():
             if row.type == "l3gateway":

@@ -42,7 +42,10 @@ def content(parts: Parts, query: Mapping[str, str]) -> Content:
 
 
 def _view(parts: Parts, query: Mapping[str, str]) -> Content:
-    by, key, box, row = query.get("by", "all"), query.get("group", ""), query.get("box", ""), query.get("row", "")
+    by = query.get("by", "all")
+    key = query.get("group", "")
+    box = query.get("box", "")
+    row = query.get("row", "")
     if way := query.get("way", "").splitlines():
         path = parts.path(way, set(query.get("ends", "").splitlines()), row)
         return _drawn(parts, path, _readable(path) or draw(path, 0)) | {"title": "path"}
@@ -68,7 +71,8 @@ def _view(parts: Parts, query: Mapping[str, str]) -> Content:
 
 def _group(parts: Parts, group: Group, row: str = "") -> Content:
     """The view of one group. A group that is too large for the window becomes a list of its boxes."""
-    picture, title = parts.around(group.members, [row]), {"title": f"{group.kind} {group.title}"}
+    picture = parts.around(group.members, [row])
+    title = {"title": f"{group.kind} {group.title}"}
     if drawing := _readable(picture) or (len(group.members) == 1 and draw(picture, 0)):
         return _drawn(parts, picture, drawing) | title
     tiles = _tiles([(alone(place), {"box": place.id}) for place in group.members if place.id != group.id])

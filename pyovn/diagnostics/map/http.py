@@ -80,14 +80,17 @@ class Connection:
         """Serialize a complete response with these header fields. Empty if another response has already begun."""
         if self._h11.our_state not in (h11.IDLE, h11.SEND_RESPONSE):
             return b""
-        body, more = response.body, {"Content-Type": response.kind}
+        body = response.body
+        more = {"Content-Type": response.kind}
         if len(body) > WORTH_PACKING and self._takes_gzip:
-            body, more["Content-Encoding"] = gzip.compress(body, 5, mtime=0), "gzip"
+            body = gzip.compress(body, 5, mtime=0)
+            more["Content-Encoding"] = "gzip"
         data = self.begin(response.status, {**fields, **more, "Content-Length": str(len(body))})
         data += (b"" if self._method == "HEAD" else self.more(body)) + self._h11.send(h11.EndOfMessage())
         if self._h11.our_state is self._h11.their_state is h11.DONE:
             self._h11.start_next_cycle()
-            self._method, self._takes_gzip = "", False
+            self._method = ""
+            self._takes_gzip = False
         return data
 
     def begin(self, status: int, fields: Mapping[str, str]) -> bytes:

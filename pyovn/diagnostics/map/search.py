@@ -41,7 +41,8 @@ class Index:
         listed = [{"title": each.title, "detail": each.detail, "view": each.view, "ask": each.word} for each in matches[:MAX_LISTED]]
         if only_ports:
             return {"count": len(matches), "results": listed}
-        places, ports = {ref for each in matches for ref in each.places}, [each.view["row"] for each in matches if each.word]
+        places = {ref for each in matches for ref in each.places}
+        ports = [each.view["row"] for each in matches if each.word]
         owners = {owner for each in matches for owner in each.owners}
         return {"count": len(matches), "results": listed, "places": sorted(places), "ports": ports, "owners": sorted(owners)}
 
@@ -51,7 +52,8 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
         for group in parts.groups(by).values():
             title = f"{group.kind} {group.title}"
             yield _Entry(title, title, "", [], {"by": group.kind, "group": group.title}, owners=(title,))
-    sets, holders = dict[str, RuleSet](), defaultdict[str, list[str]](list)
+    sets = dict[str, RuleSet]()
+    holders = defaultdict[str, list[str]](list)
     for place in parts.places.values():
         title = f"{place.kind} {place.title}"
         text = " ".join((title, *place.notes, *place.keywords, *(problem.text for problem in place.problems)))
@@ -60,10 +62,12 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
             sets[some.id] = some
             holders[some.id].append(place.id)
     for port, switch in parts.ports:
-        text, detail = " ".join((port.title, port.name, *port.addresses, *port.floating)), " ".join((port.switch, *port.addresses[:1]))
+        text = " ".join((port.title, port.name, *port.addresses, *port.floating))
+        detail = " ".join((port.switch, *port.addresses[:1]))
         owners = f"project {port.project}", f"namespace {port.namespace}", f"host {port.host}"
         yield _Entry(text, port.title, detail, [switch], {"box": switch, "row": port.name}, port.title, owners)
     for some in sets.values():
         for rule in some.rules:
-            text, view = f"{some.kind} {some.title} {rule.title} {rule.detail}", {"box": holders[some.id][0], "row": rule.uuid}
+            text = f"{some.kind} {some.title} {rule.title} {rule.detail}"
+            view = {"box": holders[some.id][0], "row": rule.uuid}
             yield _Entry(text, f"{some.kind} {rule.title}", rule.detail, holders[some.id], view)

@@ -12,7 +12,9 @@ from pyovn.diagnostics.map.metrics import CONTENT_TYPE
 from pyovn.diagnostics.map.server import FIELDS, NOT_FOUND, Server
 from pyovn.diagnostics.map.view import refusal
 
-JSON, SVG, EVENTS = "application/json", "image/svg+xml", "text/event-stream"
+JSON = "application/json"
+SVG = "image/svg+xml"
+EVENTS = "text/event-stream"
 
 LOOK_S, BEAT_S = 1.0, 20.0
 """The seconds between checks for a changed picture, and between keepalives on an event stream."""
@@ -56,7 +58,8 @@ class Site(Server):
         self._watchers = {port: sent_version for port, sent_version in self._watchers.items() if port in self._streams}
         if self._watchers and now >= self._look_at:
             self._look_at = now + LOOK_S
-            number, is_beat = self._view.look(), now >= self._beat_at
+            number = self._view.look()
+            is_beat = now >= self._beat_at
             self._beat_at = now + BEAT_S if is_beat else self._beat_at
             for port, sent_version in self._watchers.items():
                 if sent_version != number or is_beat:
@@ -70,7 +73,8 @@ class Site(Server):
     def _answer(self, port: int, request: Request) -> None:
         if request.path == "/events" and request.method == "GET":
             stream = self._streams[port]
-            self._watchers[port], stream.is_waiting = -1, True
+            self._watchers[port] = -1
+            stream.is_waiting = True
             self._effects.append((port, stream.connection.begin(200, FIELDS | {"Content-Type": EVENTS})))
         elif request.path == "/why":
             self._question(port, request)

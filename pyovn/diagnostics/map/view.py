@@ -41,7 +41,8 @@ class View:
 
     def show(self, northbound: Store, southbound: Store | None) -> None:
         """Show the network of these databases from now on."""
-        self.northbound, self.southbound = northbound, southbound
+        self.northbound = northbound
+        self.southbound = southbound
         self.stores = [store for store in (northbound, southbound) if store is not None]
         self._finder = Finder(*self.stores)
 
@@ -51,8 +52,12 @@ class View:
         if (not self._drawn and self._finder.read_changes()) or connected != self._connected:
             current = self._drawn or self._draw()
             if current != self.picture or connected != self._connected:
-                self.number, self.picture, self._connected = self.number + 1, current, connected
-                self._parts, self._index, self._states = Parts(current), None, {}
+                self.number = self.number + 1
+                self.picture = current
+                self._connected = connected
+                self._parts = Parts(current)
+                self._index = None
+                self._states = {}
         return self.number
 
     def _draw(self) -> Picture:

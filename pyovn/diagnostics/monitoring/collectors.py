@@ -227,14 +227,18 @@ def collect(node: Node) -> str:
     """
     if not (node.has_switch or node.is_central or node.servers or node.has_relay):
         raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
-    texts, outcomes = [], []
+    texts = []
+    outcomes = []
     for collector in list(_collectors(node)):
         try:
-            text, has_succeeded = exposition(collector(node)), True
+            text = exposition(collector(node))
+            has_succeeded = True
         except CannotCheck as error:
-            text, has_succeeded = f"# The collector {collector.__name__} failed: {' '.join(str(error).split())}\n", False
+            text = f"# The collector {collector.__name__} failed: {' '.join(str(error).split())}\n"
+            has_succeeded = False
         except OutOfTime:
-            text, has_succeeded = f"# The collector {collector.__name__} failed: the scrape ran out of time\n", False
+            text = f"# The collector {collector.__name__} failed: the scrape ran out of time\n"
+            has_succeeded = False
         texts.append(text)
         outcomes.append(({"collector": collector.__name__}, has_succeeded))
     return "".join(texts) + exposition([Metric("ovn_collector_success", "gauge", "Whether a group of metrics could be read.", outcomes)])

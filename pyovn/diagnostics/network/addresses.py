@@ -107,7 +107,8 @@ NO_UNICAST = ("0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/4", "255.255.255.255", "::/
 
 def is_within(address: str, network: str) -> bool:
     """Whether an address is in a network. False if either text is invalid."""
-    inner, outer = parse_address(address), parse_address(network)
+    inner = parse_address(address)
+    outer = parse_address(network)
     return inner is not None and outer is not None and outer.covers(inner)
 
 

@@ -51,7 +51,8 @@ class HairpinSource(NamedTuple):
 @remembered
 def balancers_of(network: ReadNetwork, datapath: str) -> set[str]:
     """The UUIDs of the load balancers that a switch or router has, directly or by a group."""
-    northbound, owner = network.northbound, network.datapath(datapath).northbound
+    northbound = network.northbound
+    owner = network.datapath(datapath).northbound
     columns = "load_balancer load_balancer_group"
     rows: Sequence[nb.LogicalRouter | nb.LogicalSwitch]
     if network.datapath(datapath).is_router:
@@ -65,7 +66,8 @@ def balancers_of(network: ReadNetwork, datapath: str) -> set[str]:
 @remembered
 def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, list[HairpinSource]]:
     """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
-    attached, sources_by_vip = balancers_of(network, switch), dict[int, list[HairpinSource]]()
+    attached = balancers_of(network, switch)
+    sources_by_vip = dict[int, list[HairpinSource]]()
     for balancer in network.northbound.where(nb.LoadBalancer):
         if balancer.uuid not in attached:
             continue

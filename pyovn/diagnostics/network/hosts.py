@@ -23,7 +23,8 @@ def _private(network: ReadNetwork, chassis: sb.Chassis | Host) -> sb.ChassisPriv
 @remembered
 def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     """Whether a host has a bridge for a port's physical network."""
-    chassis, name = network.chassis(host), PortOptions.network_name(localnet.options)
+    chassis = network.chassis(host)
+    name = PortOptions.network_name(localnet.options)
     if chassis is None or name not in bridge_mappings(chassis):
         return host == ANY_HOST
     return all(report.subject != f"network:{name}" for report in decode(_private(network, chassis).external_ids))
@@ -47,7 +48,8 @@ def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
 
 @remembered
 def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
-    one, other = host_at(network, near), host_at(network, far)
+    one = host_at(network, near)
+    other = host_at(network, far)
     return one is None or other is None or not (obstacles(one, other) or tunnel_fate(network, one.name, other.name))
 
 

@@ -30,7 +30,9 @@ def links(network: ReadNetwork) -> dict[str, set[str]]:
 
 def distances(network: ReadNetwork, datapath: str, avoiding: Collection[str] = ()) -> dict[str, int]:
     """The number of links from a datapath to each datapath that it is connected to."""
-    distance, queue, linked = {datapath: 0}, [datapath], links(network)
+    distance = {datapath: 0}
+    queue = [datapath]
+    linked = links(network)
     for current in queue:
         new = [other for other in linked.get(current, ()) if other not in distance and other not in avoiding]
         distance |= dict.fromkeys(new, distance[current] + 1)
@@ -73,7 +75,8 @@ def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
 @remembered
 def disabled_addresses(network: ReadNetwork, switch: str) -> set[int]:
     """The addresses that disabled routers have on a switch, also by NAT. They answer nobody, and no machine outside has them."""
-    northbound, texts = network.northbound, list[str]()
+    northbound = network.northbound
+    texts = list[str]()
     for port in _disabled_router_ports(network, switch):
         texts += port.networks
         for router in northbound.where(nb.LogicalRouter, "ports", port.uuid):

@@ -19,7 +19,10 @@ from pyovn.schemas.sb_settings import ChassisReports
 HEARTBEAT_MS = 120_000
 """A host that has applied `nb_cfg` within this time counts as alive. Neutron raises that number about twice a minute."""
 CHECK_COMMAND = "ovn-nbctl --wait=hv --timeout=10 sync"
-BEHIND, SILENT, REPORTED_DOWN, WITHOUT_SWITCH = "behind", "silent", "reported down", "without switch"
+BEHIND = "behind"
+SILENT = "silent"
+REPORTED_DOWN = "reported down"
+WITHOUT_SWITCH = "without switch"
 
 
 def sessions(network: ReadNetwork) -> Sessions:

@@ -69,7 +69,8 @@ def _common(one: RangeSet, other: RangeSet) -> RangeSet:
     short, long = (one, other) if len(one) < len(other) else (other, one)
     bounds: list[int] = []
     for first, end in zip(short[::2], short[1::2]):
-        low, high = bisect_right(long, first), bisect_left(long, end)
+        low = bisect_right(long, first)
+        high = bisect_left(long, end)
         bounds += (first,) * (low % 2) + long[low:high] + (end,) * (high % 2)
     return RangeSet(bounds)
 
@@ -90,8 +91,10 @@ def _toggled(long: RangeSet, short: RangeSet) -> RangeSet:
     return RangeSet(bounds)
 
 
-_kept_common, _kept_either = lru_cache(maxsize=1 << 12)(_common), lru_cache(maxsize=1 << 12)(_either)
-_last_common, _last_either = lru_cache(maxsize=128)(_common), lru_cache(maxsize=128)(_either)
+_kept_common = lru_cache(maxsize=1 << 12)(_common)
+_kept_either = lru_cache(maxsize=1 << 12)(_either)
+_last_common = lru_cache(maxsize=128)(_common)
+_last_either = lru_cache(maxsize=128)(_either)
 NOTHING = RangeSet()
 
 

@@ -263,7 +263,8 @@ class ReadNetwork:
     @remembered
     def routers(self, switch: str) -> list[tuple[LogicalPort, PortAddress]]:
         """The router ports in a switch's L2 domain, once for each of their addresses, sorted by address."""
-        joined, addresses = [switch], []
+        joined = [switch]
+        addresses = []
         for port in (port for each in joined for port in self.peers(each)):
             addresses += [(port, address) for address in addresses_in(port.addresses)]
             if not addresses_in(port.addresses) and port.datapath not in joined and not self.datapath(port.datapath).is_router:

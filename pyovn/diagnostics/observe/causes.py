@@ -36,7 +36,8 @@ class TraceStep(NamedTuple):
 def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explanation:
     """The reason why the last logical flow in `passed` dropped the packet."""
     last = passed[-1]
-    reason, flow = drop_reason(last.stage, last.flow.match, last.flow.actions), last.flow
+    reason = drop_reason(last.stage, last.flow.match, last.flow.actions)
+    flow = last.flow
     if reason is Drop.ACL:
         return _by_acl(passed)
     if reason is Drop.DISABLED_PORT:
@@ -71,7 +72,8 @@ def _by_acl(passed: Sequence[TraceStep]) -> Explanation:
     """The cause of a drop in an ACL stage. The ACL's own flow only stores a verdict, so it is searched for earlier in the trace."""
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
-    flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
+    flow = deciding.flow
+    direction = "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
     if not decides_to_drop(flow.actions) or deciding.stage not in ACL_EVAL:
         if any(match_uses(last.flow.match).requires(bit) for bit in (ACL_DROP, ACL_REJECT)):
             return last.cause("acl", f"a {direction} ACL of {last.place} that has since been changed or deleted")

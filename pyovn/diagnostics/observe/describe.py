@@ -55,7 +55,8 @@ def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequ
     """The logical flows that a packet has matched. Empty if the last flow is unknown, so that no earlier flow is blamed wrongly."""
     steps: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
-        flow, datapath = db.get(sb.LogicalFlow, flows.get(cookie, "")), directory.datapath(key)
+        flow = db.get(sb.LogicalFlow, flows.get(cookie, ""))
+        datapath = directory.datapath(key)
         if flow is None or datapath is None:
             steps.clear()
         else:
@@ -69,7 +70,8 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
     # ovn-controller answers the other packets that it gets, or buffers them until their next hop is resolved.
     if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1].flow.actions)):
         return None
-    source, destination = packet.src or packet.eth_src, packet.dst or packet.eth_dst
+    source = packet.src or packet.eth_src
+    destination = packet.dst or packet.eth_dst
     receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
     to = directory.end(destination, receiver)
     cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))

@@ -96,7 +96,8 @@ class Directory:
         """The names of a port's VM, the most readable first."""
         if port.type not in ("", "virtual"):
             return ()
-        name, ids = port.logical_port, port.external_ids
+        name = port.logical_port
+        ids = port.external_ids
         shown = ids.get("name") or display_name(name, ids, name_in_dns(self._dns_names(port.datapath or ""), port.mac))
         return tuple(dict.fromkeys([shown or name, *machine_names(name, ids, port.options), *aliases(name, ids)]))
 

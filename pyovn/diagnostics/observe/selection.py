@@ -10,14 +10,16 @@ from pyovn.diagnostics.reach.space import PORT, PROTOCOL
 from pyovn.diagnostics.reach.traffic import NAMES, parse_traffic
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6
 
-ANY, INTERNET = "any", "internet"
+ANY = "any"
+INTERNET = "internet"
 
 
 class Selection:
     """Selects packets by comma-separated lists of senders and receivers, and by traffic. The constructor raises `BadTraffic`."""
 
     def __init__(self, senders: str, receivers: str, traffic: Sequence[str]) -> None:
-        self._senders, self._receivers = senders.split(","), receivers.split(",")
+        self._senders = senders.split(",")
+        self._receivers = receivers.split(",")
         self._traffic = parse_traffic(traffic) if traffic else None
 
     def names(self) -> Iterator[str]:
@@ -32,7 +34,8 @@ class Selection:
     def _has_traffic(self, packet: Sampled) -> bool:
         if self._traffic is None:
             return True
-        protocol, port = ICMP if packet.protocol == ICMPV6 else packet.protocol, packet.dst_port if packet.protocol in NAMES else 0
+        protocol = ICMP if packet.protocol == ICMPV6 else packet.protocol
+        port = packet.dst_port if packet.protocol in NAMES else 0
         return packet.eth_type in (ETH_IPV4, ETH_IPV6) and any(box[PROTOCOL] >> protocol & box[PORT] >> port & 1 for box in self._traffic)
 
 

@@ -18,7 +18,8 @@ from pyovn.diagnostics.outside.zones import default_zones
 
 
 def whole_outside(network: ReadNetwork) -> Outside:
-    stated, ports = network.outside, [port for switch in network.switches() for port in network.ports(switch.uuid, "")]
+    stated = network.outside
+    ports = [port for switch in network.switches() for port in network.ports(switch.uuid, "")]
     routers = _routers(network)
     zones = {zone.port: zone for zone in (*default_zones(network), *stated.zone)}
     bridges = [node.bridge for port in ports if (node := node_of(network, port.name))]

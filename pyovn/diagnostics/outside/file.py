@@ -27,7 +27,8 @@ _HEADER = """\
 # A route is written { prefix = "10.1.0.0/16", via = "192.0.2.7" }.
 # Set complete = true where an entry lacks nothing; until then, an answer that needs more is unknown.
 """
-_ADDRESSES, _PREFIXES = ("address", "addresses", "via", "gateway"), ("prefix", "prefixes", "masquerade_subnets")
+_ADDRESSES = ("address", "addresses", "via", "gateway")
+_PREFIXES = ("prefix", "prefixes", "masquerade_subnets")
 _RANGES = {"vlan": range(4096), "listens": range(1, 65536)}
 _SCALARS = {str: "text in quotes", int: "a number", bool: "true or false, without quotes"}
 
@@ -60,15 +61,19 @@ def parse_outside(name: str, text: str) -> Outside:
 
 def _line_of(text: str, place: Place) -> int:
     """The line of a value in a TOML file, or of the nearest entry around it."""
-    text, start, parent = re.sub(r"(?m)(^|\s)#.*", r"\1", text), 0, ""
+    text = re.sub(r"(?m)(^|\s)#.*", r"\1", text)
+    start = 0
+    parent = ""
     for part in place:
         if isinstance(part, str):
-            parent, skipped = re.escape(part), 0
+            parent = re.escape(part)
+            skipped = 0
             found = list(re.finditer(rf"""(?m)^[ \t]*\[[\w.\[ ]*?\b{parent}\b|(?<![\w-]){parent}["']?[ \t]*=""", text[start:]))
         else:
             # The entries of a list either have a heading each, or are in braces.
             is_heading = text[start:].lstrip().startswith("[")
-            skipped, found = part, list(re.finditer(rf"\[\[[\w. ]*\b{parent}\b" if is_heading else r"\{", text[start:]))
+            skipped = part
+            found = list(re.finditer(rf"\[\[[\w. ]*\b{parent}\b" if is_heading else r"\{", text[start:]))
         if len(found) <= skipped:
             break
         start += found[skipped].start()
@@ -123,7 +128,8 @@ def _entry(value: object, kind: type[Entry], key: str, place: Place) -> Entry:
 
 def _address(text: str, key: str, place: Place) -> str:
     """The canonical form of an address or prefix. A prefix without a length is one address."""
-    address, is_interface = parse_address(text), "interfaces" in place
+    address = parse_address(text)
+    is_interface = "interfaces" in place
     if address is None:
         raise _Mistake(place, f'{key} = "{text}" is not an IP {"prefix" if key in _PREFIXES else "address"}')
     if key not in _PREFIXES and ("/" in text) != is_interface:
@@ -210,7 +216,8 @@ def _dead_routes(network: ReadNetwork) -> Iterator[str]:
 
 def _addresses_on(network: ReadNetwork, segment: Segment) -> set[int]:
     """The addresses of the logical ports and of the user's entries on a physical segment, and on those that are bridged to it."""
-    outside, (name, vlan) = network.outside, segment
+    outside = network.outside
+    name, vlan = segment
     bridged = {(other, vlan) for entry in outside.segment if name in entry.networks for other in entry.networks} | {segment}
     switches = {port.datapath for each in bridged for port in ports_on_segment(network, each)}
     stated = [own.address for router in outside.router for own in router.interfaces if (own.network, own.vlan) in bridged]

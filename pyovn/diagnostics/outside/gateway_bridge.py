@@ -22,7 +22,8 @@ from pyovn.schemas import nb
 
 _NODE, _LOCAL_SERVICES, _NEXT_HOP = 2, 3, 4
 """The positions of three addresses in a masquerade subnet."""
-_MANAGEMENT, _UPLINK = "k8s-", "rtoe-GR_"
+_MANAGEMENT = "k8s-"
+_UPLINK = "rtoe-GR_"
 
 
 class BridgedNode(NamedTuple):
@@ -46,7 +47,8 @@ def node_of(network: ReadNetwork, name: str) -> BridgedNode | None:
 
 
 def _with_ports(network: ReadNetwork, bridge: GatewayBridge) -> BridgedNode | None:
-    management, port = network.port(bridge.management_port), network.port(bridge.router_port)
+    management = network.port(bridge.management_port)
+    port = network.port(bridge.router_port)
     side = network.peer(port) if port else None
     if not management or not port or not side or not network.localnets(side.datapath):
         return None
@@ -55,9 +57,12 @@ def _with_ports(network: ReadNetwork, bridge: GatewayBridge) -> BridgedNode | No
 
 @remembered
 def _default(network: ReadNetwork, name: str) -> BridgedNode | None:
-    management, northbound, masquerade = network.port(_MANAGEMENT + name), network.northbound, []
+    management = network.port(_MANAGEMENT + name)
+    northbound = network.northbound
+    masquerade = []
     for route in northbound.where(nb.LogicalRouterStaticRoute, "output_port", _UPLINK + name):
-        prefix, hop = parse_address(route.ip_prefix), parse_address(route.nexthop)
+        prefix = parse_address(route.ip_prefix)
+        hop = parse_address(route.nexthop)
         if prefix and hop and hop.ip == prefix.ip + _NEXT_HOP:
             masquerade.append(prefix.with_length)
     if management is None or not masquerade:
@@ -96,7 +101,8 @@ def local_services(network: ReadNetwork, node: BridgedNode) -> int:
     """The bit set of the NodePorts whose packets a node sends through its management port."""
     if node.bridge.mode != "local":
         return 0
-    addresses, ports = node.masquerade(_LOCAL_SERVICES), 0
+    addresses = node.masquerade(_LOCAL_SERVICES)
+    ports = 0
     for row in network.northbound.among(nb.LoadBalancer, "_uuid", sorted(balancers_of(network, node.management.datapath))):
         for vip, _ in vips_of(network, row):
             if without_port(vip) in addresses and (endpoint := parse_endpoint(vip)):

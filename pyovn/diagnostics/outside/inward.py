@@ -62,7 +62,8 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
     """For each MAC address of a switch's routers and distributed floating IPs, the destinations that an external router may send to it."""
     found: dict[int, RangeSet] = {}
     for port in dict.fromkeys(port for port, _ in network.routers(switch)):
-        router, own = _router(network, port.datapath, ipv6), addresses_in(port.addresses)
+        router = _router(network, port.datapath, ipv6)
+        own = addresses_in(port.addresses)
         if router is None:
             continue
         floating = addresses_in(tuple(f"{mac} {row.external_ip}" for row in router.nat for mac in present(row.external_mac)))
@@ -131,7 +132,8 @@ def _prefixes_by_next_hop(network: ReadNetwork, switch: str, ipv6: bool) -> dict
 
 def _taken_in(network: ReadNetwork, router: _Router, port: LogicalPort, switch: str, *, ipv6: bool) -> RangeSet:
     """The destinations that an external router may send to a router port. Those that would only be routed out again are left out."""
-    own, known = _hosts(addresses_in(port.addresses), ipv6=ipv6), routed_to(network, switch, ipv6)
+    own = _hosts(addresses_in(port.addresses), ipv6=ipv6)
+    known = routed_to(network, switch, ipv6)
     connected = union(some for name, some in router.networks.items() if name != port.name)
     routed = _routed_inward(network, router, port, ipv6=ipv6)
     vips = _vips(network, tuple(router.row.load_balancer), ipv6) | _grouped_vips(network, ipv6)
@@ -153,7 +155,8 @@ def _routed_inward(network: ReadNetwork, router: _Router, port: LogicalPort, *, 
     """The destinations that a router's static routes and policies may send elsewhere than out of this port."""
     if any(row.action == "reroute" for row in _rows(network, nb.LogicalRouterPolicy, router.row.policies)):
         return ANY_ADDRESS[ipv6]
-    prefixes, on_link = [], addresses_in(port.addresses)
+    prefixes = []
+    on_link = addresses_in(port.addresses)
     for prefix, row in router.routes:
         hop = parse_address(row.nexthop)
         is_outward = row.output_port == port.name if row.output_port is not None else hop is None or any(own.covers(hop) for own in on_link)
@@ -172,7 +175,8 @@ def _router(network: ReadNetwork, datapath: str, ipv6: bool) -> _Router | None:
     row = _by_uuid(network, nb.LogicalRouter).get(network.datapath(datapath).northbound)
     if row is None:
         return None
-    ports, nat = _rows(network, nb.LogicalRouterPort, row.ports), _rows(network, nb.NAT, row.nat)
+    ports = _rows(network, nb.LogicalRouterPort, row.ports)
+    nat = _rows(network, nb.NAT, row.nat)
     networks = {port.name: subnets(map(parse_address, port.networks), ipv6=ipv6) for port in ports}
     routes = []
     for route in _rows(network, nb.LogicalRouterStaticRoute, row.static_routes):
@@ -199,7 +203,8 @@ def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, Ran
 @remembered
 def _islands(network: ReadNetwork) -> dict[str, frozenset[str]]:
     """For each linked datapath, all that it is linked to without crossing a switch with a physical network."""
-    physical, found = physical_ports(network), dict[str, frozenset[str]]()
+    physical = physical_ports(network)
+    found = dict[str, frozenset[str]]()
     for first in links(network):
         if first not in found and first not in physical:
             island = frozenset(distances(network, first, avoiding=physical))

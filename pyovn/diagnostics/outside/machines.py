@@ -126,7 +126,8 @@ def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[L
 
 def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPort | None]:
     """The ports whose hosts take the packets for an endpoint from a switch's physical network."""
-    address, sides = next(iter(goal.addresses), ""), network.routers(switch)
+    address = next(iter(goal.addresses), "")
+    sides = network.routers(switch)
     routers = {*translating(network, address), *(port.datapath for port, own in sides if str(own) == address)}
     if goal.port and not routers:
         if goal.port.datapath == switch:
@@ -186,7 +187,8 @@ def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
     """The ports to physical networks that are the fewest links away from a datapath. A tenant's VLAN does not count, because the
     internet is behind its router.
     """
-    physical, uplinks = physical_ports(network), list[str]()
+    physical = physical_ports(network)
+    uplinks = list[str]()
     if datapath in physical and is_routed_only_by_ovn(network, datapath):
         beyond = {each for port, _ in network.routers(datapath) for each in links(network).get(port.datapath, ())}
         uplinks = [each for each in physical if each in beyond and physical_routers(network, each)]

@@ -32,14 +32,17 @@ _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 @remembered
 def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The next hops of the default routes of a switch's routers, if they are on the switch's physical network."""
-    localnets, routers = network.localnets(switch), network.routers(switch)
+    localnets = network.localnets(switch)
+    routers = network.routers(switch)
     if not localnets or not routers:
         return []
-    northbound, owners = network.northbound, [network.datapath(port.datapath).northbound for port, _ in routers]
+    northbound = network.northbound
+    owners = [network.datapath(port.datapath).northbound for port, _ in routers]
     rows = northbound.among(nb.LogicalRouter, "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes")
     own = {uuid for row in rows for uuid in row.static_routes}
     routes = (row for row in northbound.among(nb.LogicalRouterStaticRoute, "ip_prefix", _DEFAULT_ROUTES) if row.uuid in own)
-    hops, inside = filter(None, map(parse_address, sorted({row.nexthop for row in routes}))), own_addresses(network, switch)
+    hops = filter(None, map(parse_address, sorted({row.nexthop for row in routes})))
+    inside = own_addresses(network, switch)
     return [hop for hop in hops if hop.ip not in inside and any(address.covers(hop) for _, address in routers)]
 
 
@@ -65,7 +68,8 @@ def tenant_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
 @remembered
 def _default_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default gateway."""
-    routers, offers = [own for _, own in network.routers(switch)], leases(network, switch)
+    routers = [own for _, own in network.routers(switch)]
+    offers = leases(network, switch)
     found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
     offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
     inside = own_addresses(network, switch) if offered else set()
@@ -88,7 +92,8 @@ def routing_table(router: Router) -> list[PhysicalRoute]:
     """A router's routes, with the longest prefixes first."""
     table = []
     for interface in router.interfaces:
-        own, segment = address_of(interface.address), (interface.network, interface.vlan)
+        own = address_of(interface.address)
+        segment = (interface.network, interface.vlan)
         table.append(PhysicalRoute(own, None, own, segment))
         for route in router.routes:
             if own.covers(via := address_of(route.via)):
@@ -161,7 +166,8 @@ def stated_machines(network: ReadNetwork) -> dict[str, Machine]:
 
 def routers_near(network: ReadNetwork, switch: str, address: PortAddress) -> list[Router]:
     """The physical routers that may be the first to get the packets from an address, if these are on their way to a logical switch."""
-    routers, local = connected_routers(network, switch), stated_routers(network, switch)
+    routers = connected_routers(network, switch)
+    local = stated_routers(network, switch)
     machine = stated_machines(network).get(str(address))
     first_hops = str(address), machine.gateway if machine else ""
     chosen = [router for router in routers if any(str(route.source) in first_hops for route in routing_table(router))]

@@ -34,7 +34,10 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
 
 def toward_outside(network: ReadNetwork, datapath: str) -> tuple[set[str], list[str]]:
     """The datapaths that are nearer to `datapath` than any physical network, and the nearest switches with a physical network."""
-    nearer, frontier, physical, linked = set[str](), {datapath}, physical_ports(network), links(network)
+    nearer = set[str]()
+    frontier = {datapath}
+    physical = physical_ports(network)
+    linked = links(network)
     while frontier and frontier.isdisjoint(physical):
         nearer |= frontier
         frontier = {other for each in frontier for other in linked.get(each, ())} - nearer

@@ -46,7 +46,8 @@ def all_remote_ports(network: ReadNetwork) -> list[LogicalPort]:
 
 def _remote_ports_for(network: ReadNetwork, text: str) -> list[LogicalPort]:
     """The remote ports that have an address, or else those of transit routers that have its subnet."""
-    (by_address, subnets), asked = _remote_addresses(network), parse_address(text)
+    by_address, subnets = _remote_addresses(network)
+    asked = parse_address(text)
     return by_address.get(text) or [port for port, subnet in subnets if asked and subnet.covers(asked)]
 
 

@@ -26,7 +26,8 @@ RULE_LETTERS = 30
 """The minimum number of characters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """In pixels: the heights of a box's title, of a note and of a port's line, and the padding at the bottom."""
-MARGIN, HEADING = 24, 44
+MARGIN = 24
+HEADING = 44
 MIN_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
 """The width that a subtree's rectangle may always use, and the aspect ratio of larger rectangles."""
 
@@ -84,7 +85,11 @@ def draw(picture: Picture, limit: int | None = None) -> Drawing:
     limit = limit_of(picture) if limit is None else limit
     hosts = [place for place in picture.places if place.kind == "host"]
     network = [place for place in picture.places if place.kind != "host"]
-    boxes, wires, headings, y, width = dict[str, Box](), list[Wire](), list[tuple[str, int]](), 0, MIN_WIDTH
+    boxes = dict[str, Box]()
+    wires = list[Wire]()
+    headings = list[tuple[str, int]]()
+    y = 0
+    width = MIN_WIDTH
     for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, 0 if network else limit)):
         if not places:
             continue
@@ -135,9 +140,12 @@ def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[s
     corners = []
     for ref, block in blocks:
         if x and x + block.width > room:
-            x, y, lowest = 0, y + lowest + GAP, 0
+            x = 0
+            y = y + lowest + GAP
+            lowest = 0
         corners.append((ref, x, y))
-        x, lowest = x + block.width + GAP, max(lowest, block.height)
+        x = x + block.width + GAP
+        lowest = max(lowest, block.height)
         widest = max(widest, x - GAP)
     return corners, widest, y + lowest
 
@@ -150,7 +158,8 @@ def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
         corners, width, height = _pack(inner, _room([block for _, block in inner]))
         # If the children need several rows, shift them right, to leave room for the wire to the lower rows.
         shift = GAP if corners and corners[-1][2] else 0
-        top, whole = sizes[ref][1] + GAP, max(width + shift, sizes[ref][0])
+        top = sizes[ref][1] + GAP
+        whole = max(width + shift, sizes[ref][0])
         moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)
         blocks[ref] = _Block(whole, top + height if inner else sizes[ref][1], moved)
     return blocks
@@ -163,15 +172,18 @@ def _boxes(
     waiting = list(reversed(corners))
     while waiting:
         ref, x, y = waiting.pop()
-        block, place = blocks[ref], forest.places[ref]
+        block = blocks[ref]
+        place = forest.places[ref]
         yield ref, Box(place, listed[ref], x + (block.width - sizes[ref][0]) // 2, y, *sizes[ref], x)
         waiting += [(other, x + left, y + top) for other, left, top in reversed(block.inner)]
 
 
 def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:
     for (upper, lower), link in forest.links.items():
-        above, below = boxes[upper], boxes[lower]
-        start, turn = (above.middle, above.y + above.height), above.y + above.height + GAP // 2
+        above = boxes[upper]
+        below = boxes[lower]
+        start = (above.middle, above.y + above.height)
+        turn = above.y + above.height + GAP // 2
         way = [start, (above.middle, turn)]
         if below.y > turn + GAP // 2:
             way += [(above.left + GAP // 2, turn), (above.left + GAP // 2, below.y - GAP // 2)]

@@ -52,7 +52,9 @@ def picture(northbound: Store, southbound: Store | None, problems: Sequence[Prob
 
 def _floating_ips(store: Store, all_links: Iterable[Link]) -> dict[tuple[str, str], list[str]]:
     """The floating IPs for each switch and logical address. Tenants share addresses, so only a router's own switches count."""
-    routers, nats, found = store.rows(nb.LogicalRouter), store.rows(nb.NAT), defaultdict[tuple[str, str], list[str]](list)
+    routers = store.rows(nb.LogicalRouter)
+    nats = store.rows(nb.NAT)
+    found = defaultdict[tuple[str, str], list[str]](list)
     rules = {ref: [nats[each] for each in row.nat if each in nats and nats[each].type == "dnat_and_snat"] for ref, row in routers.items()}
     by_router: dict[str, list[nb.NAT]] = {str(ref): rows for ref, rows in rules.items() if rows}
     for router, switch in (ends for link in all_links for ends in (link.ends, link.ends[::-1]) if ends[0] in by_router):
@@ -148,12 +150,14 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults,
     else:
         state = "down" if hosts.is_known or row.up is False else "unknown"
     shown = names.shown(nb.LogicalSwitchPort, row.uuid)
-    owner, problems = tenant(row.external_ids), tuple(faults.get(row.uuid, ()))
+    owner = tenant(row.external_ids)
+    problems = tuple(faults.get(row.uuid, ()))
     return ShownPort(row.name, shown, switch, addresses, host, state, problems, owner.get("project", ""), owner.get("namespace", ""))
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: Directory) -> Iterator[Element]:
-    ports, nats = store.rows(nb.LogicalRouterPort), store.rows(nb.NAT)
+    ports = store.rows(nb.LogicalRouterPort)
+    nats = store.rows(nb.NAT)
     titles = {ref: names.shown(nb.LogicalRouter, ref) for ref in store.rows(nb.LogicalRouter)}
     for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(titles[row.uuid]), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
@@ -177,7 +181,8 @@ def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator
 
 def _networks(store: Store) -> dict[str, list[str]]:
     """The subnets of each switch, taken from its router ports, and its VLANs on physical networks."""
-    networks, ports = defaultdict[str, list[str]](list), store.rows(nb.LogicalSwitchPort)
+    networks = defaultdict[str, list[str]](list)
+    ports = store.rows(nb.LogicalSwitchPort)
     for switch in store.rows(nb.LogicalSwitch).values():
         for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):
             if port.type == "localnet" and port.tag:

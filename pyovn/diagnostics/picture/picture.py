@@ -131,7 +131,8 @@ def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]
 
 def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
     sets = [each for each in place.rules if each.kind == kind]
-    rules, groups = [rule for each in sets for rule in each.rules], [each.title for each in sets if each.title]
+    rules = [rule for each in sets for rule in each.rules]
+    groups = [each.title for each in sets if each.title]
     repeated = dict(place.repeated) if kind == "load balancer" and len(rules) <= limit else {}
     shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
     shown = [rule for rule in shown if rule.uuid not in repeated or rule.uuid in pinned]

@@ -27,7 +27,8 @@ from pyovn.diagnostics.picture.layout import (
 from pyovn.diagnostics.picture.picture import Line
 from pyovn.northd.flow import Problem
 
-PADDING, DOT = 12, 4
+PADDING = 12
+DOT = 4
 ICONS = {
     "physical network": "M2 8h12M8 8V3M4 8v5M12 8v5", "switch": "M2 6h10l-3-3M14 10H4l3 3", "router": "M8 2v12M2 8h12M5 5l6 6M11 5l-6 6",
     "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1", "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
@@ -38,7 +39,8 @@ ICONS = {
 
 def svg(drawing: Drawing, style: str = "") -> str:
     """Render a drawing. `style` is the CSS for a standalone file, and empty for SVG that is embedded in a page."""
-    width, height = drawing.width, drawing.height
+    width = drawing.width
+    height = drawing.height
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">']
     parts += [f"<style>{style}</style>" if style else ""]
     parts += (f'<text class="heading" x="24" y="{y}">{text}</text>' for text, y in drawing.headings)
@@ -88,7 +90,8 @@ def _curve(start: Point, end: Point) -> str:
 
 
 def _box(box: Box) -> str:
-    place, width = box.place, box.width
+    place = box.place
+    width = box.width
     kind = place.kind.replace(" ", "-")
     return "".join([
         f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" transform="translate({box.x} {box.y})">',
@@ -114,9 +117,11 @@ def _line(line: Line, width: int, y: int) -> str:
     detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
     data = f' data-port="{attribute(line.port)}"' if line.port else f' data-uuid="{attribute(line.uuid)}"' if line.uuid else ""
     if line.state in ICONS:
-        kind, sign = "rule", f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
+        kind = "rule"
+        sign = f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
     else:
-        kind, sign = f"port {line.state}", f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
+        kind = f"port {line.state}"
+        sign = f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
     return "".join([
         f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
         _title(f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}", *(problem.text for problem in line.problems)),

@@ -10,7 +10,11 @@ from pyovn.diagnostics.picture.picture import Element, Picture, limit_of, lines
 from pyovn.diagnostics.picture.tree import Trees, trees
 from pyovn.northd.flow import Problem
 
-BOLD, DIM, RED, YELLOW, END = "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[33m", "\x1b[0m"
+BOLD = "\x1b[1m"
+DIM = "\x1b[2m"
+RED = "\x1b[31m"
+YELLOW = "\x1b[33m"
+END = "\x1b[0m"
 KINDS = {"physical network": "33", "switch": "34", "router": "35", "host": "32"}
 """The ANSI color code for each kind of box."""
 

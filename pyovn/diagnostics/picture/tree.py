@@ -32,7 +32,9 @@ def trees(places: Sequence[Element], links: Sequence[Link]) -> Trees:
     tops = [place.id for place in places if place.kind == "physical network"]
     starts = sorted(places, key=lambda place: (place.kind != "router", -len(near[place.id])))
     reached: dict[str, Element] = {}
-    roots, below, used = list[str](), defaultdict[str, list[str]](list), dict[tuple[str, str], Link]()
+    roots = list[str]()
+    below = defaultdict[str, list[str]](list)
+    used = dict[tuple[str, str], Link]()
     for start in (tops, *([place.id] for place in starts)):
         fresh = [ref for ref in start if ref not in reached]
         roots += fresh

@@ -11,7 +11,9 @@ from pyovn.diagnostics.policy.difference import Comparison, FlowText, TrafficCha
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.northd.flow import Problem
 
-CHANGED, UNCHANGED, UNKNOWN = "changed", "unchanged", "unknown"
+CHANGED = "changed"
+UNCHANGED = "unchanged"
+UNKNOWN = "unknown"
 NOT_EXAMINED = (
     "existing connections; frames that are not IP; packets that VMs forward on their own",
     "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
@@ -84,7 +86,8 @@ def consequences(
     problems = (
         tuple(NewProblem(each.text, labelled(each.remedy)) for each in sorted(preview.problems() - known)) if known is not None else ()
     )
-    (traffic, behind), needs = comparison.differences(), tuple(preview.dependencies())
+    traffic, behind = comparison.differences()
+    needs = tuple(preview.dependencies())
     verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
     limits = (*NOT_EXAMINED, OTHER_ZONES) if any(map(all_remote_ports, networks)) else NOT_EXAMINED
     return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out), limits)

@@ -24,7 +24,10 @@ from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 
-PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
+PORT = "Logical_Switch_Port"
+ROUTER_PORT = "Logical_Router_Port"
+ROUTE = "Logical_Router_Static_Route"
+POLICY = "Logical_Router_Policy"
 
 FOLLOWED = {
     "ACL": "priority direction match action tier options log severity meter label sample_new sample_est",
@@ -138,7 +141,8 @@ def _name(row: Any) -> str:
 
 
 def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[Dependency]:
-    table, row = change.table.__table__, change.new or change.old
+    table = change.table.__table__
+    row = change.new or change.old
     if table in FOLLOWED and change.new is None:
         return
     if change.new and isinstance(row, nb.StaticMACBinding):
@@ -159,7 +163,8 @@ def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[
 
 def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -> tuple[str, set[str]]:
     """The pattern of the sentence for a changed column or key, and the ports that depend on it."""
-    table, row = change.table.__table__, change.new
+    table = change.table.__table__
+    row = change.new
     need = NEEDS.get((table, key)) or NEEDS.get((table, ""), _UNEXAMINED)
     if key.startswith(_READ_BY_IC):
         return _IC, _ports_of_other_zones(network, _datapaths_of(network, [row]))
@@ -191,7 +196,8 @@ def _frees_host(row: Any, key: str) -> bool:
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
     """Each changed column or settings key, with its old and new value."""
     for column in changed_columns(change):
-        old, new = getattr(change.old, column) if change.old else defaults_of(change.table)[column], getattr(change.new, column)
+        old = getattr(change.old, column) if change.old else defaults_of(change.table)[column]
+        new = getattr(change.new, column)
         if column in ("options", "other_config"):
             yield from ((f"{column}:{key}", old.get(key), new.get(key)) for key in {key for key, _ in old.items() ^ new.items()})
         elif old != new:
@@ -226,7 +232,8 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
     if key not in ("dhcpv4_options", "dhcpv6_options"):
         return key.removeprefix("options:") in NOT_CUTTING_OFF.split()
     rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
-    old, new = getattr(change.old, key, None), rows.get(getattr(change.new, key))
+    old = getattr(change.old, key, None)
+    new = rows.get(getattr(change.new, key))
     if new is not None and old is None:
         return fits_switch(network, change.new.name, new)
     return new is not None and old in rows and is_equivalent(rows[old], new)
@@ -245,7 +252,8 @@ def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bo
     """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live migration. For a
     port that is not bound and has requested no host, any existing host will do.
     """
-    port, first = network.port(row.name), SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
+    port = network.port(row.name)
+    first = SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
     if port is None or not first or port.kind == "remote":
         return False
     hosts = [network.chassis(network.host_of(port))]
@@ -278,7 +286,8 @@ def _ports_of_other_zones(network: ReadNetwork, datapaths: list[str]) -> set[str
 def _datapaths_of(network: ReadNetwork, rows: list[Any]) -> list[str]:
     """The datapaths of some switches and routers, or that of a router port."""
     own = network.port(rows[0].name) if isinstance(rows[0], nb.LogicalRouterPort) else None
-    datapaths, uuids = map(datapath_of, network.southbound.where(sb.DatapathBinding)), {row.uuid for row in rows}
+    datapaths = map(datapath_of, network.southbound.where(sb.DatapathBinding))
+    uuids = {row.uuid for row in rows}
     return [own.datapath] if own else [each.uuid for each in datapaths if each.northbound in uuids]
 
 
@@ -296,12 +305,14 @@ def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependen
 
 def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
     """The new addresses that DHCP offers to a VM that keeps its old one in the database. The VM then gives up the old one."""
-    old, new = change.old, change.new
+    old = change.old
+    new = change.new
     if not isinstance(old, nb.LogicalSwitchPort) or not isinstance(new, nb.LogicalSwitchPort):
         return
     rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
     for row in filter(None, map(rows.get, (new.dhcpv4_options, new.dhcpv6_options))):
-        known, listed = offers(old, row), addresses_in(new.addresses)
+        known = offers(old, row)
+        listed = addresses_in(new.addresses)
         for was, now in product(known.intersection(listed), offers(new, row) - known):
             if was.mac == now.mac:
                 yield Dependency(PORT, new.name, "addresses", f"DHCP offers its VM {now} instead of {was}", (new.name,))
@@ -309,7 +320,8 @@ def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
 
 def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
     """The ports whose tunnel key a changed port of the same switch requests too. Either may get the key."""
-    row, requested = change.new, SwitchPortOptions.requested_tnl_key
+    row = change.new
+    requested = SwitchPortOptions.requested_tnl_key
     if not isinstance(row, nb.LogicalSwitchPort) or not (key := requested(row.options)):
         return
     if isinstance(change.old, nb.LogicalSwitchPort) and requested(change.old.options) == key:
@@ -323,7 +335,8 @@ def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
     """The requirements that a changed route, routing policy or NAT rule places on routers outside OVN."""
-    table, row = change.table.__table__, change.new or change.old
+    table = change.table.__table__
+    row = change.new or change.old
     if set(changed_columns(change)) <= {"external_ids"}:
         return
     if isinstance(row, nb.NAT) and change.new is None and row.type != "dnat":

@@ -256,8 +256,10 @@ class Comparison:
         # A path through an external router consists of a path to the outside and one from there. Both are compared, so skip the whole.
         terms = ExposureTerms(scope.traffic.protocols(), through_external_routers=False, ports=scope.traffic.forged_ports())
         terms = terms._replace(sources=(scope.sources[False], scope.sources[True]))
-        network, found = self._networks[side], list[Arrival]()
-        limit, ends = network.steps + max_steps, ends_in(group)
+        network = self._networks[side]
+        found = list[Arrival]()
+        limit = network.steps + max_steps
+        ends = ends_in(group)
         inward, outward = (_batches(some) for some in divide(scope.forged, TARGET, ~scope.internet))
         to_outside = terms._replace(destinations=(scope.outward[False], scope.outward[True]))
         # No packet counts that goes from the outside to the outside.
@@ -281,7 +283,8 @@ class Comparison:
         named = {
             switch for group in groups for switch, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)
         }
-        near, ordered = named | self._touched, sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
+        near = named | self._touched
+        ordered = sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
         virtual = list(map(_virtual_ends, self._networks))
         first = [{end for end in some if end.key in self._named} for some in virtual]
         switches = [switch for switch in ordered if switch != OUTSIDE]
@@ -298,7 +301,9 @@ class Comparison:
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can reach the changed ones."""
-        reached, frontier, physical = {OUTSIDE}, self._touched, {each for network in self._networks for each in physical_ports(network)}
+        reached = {OUTSIDE}
+        frontier = self._touched
+        physical = {each for network in self._networks for each in physical_ports(network)}
         while frontier:
             reached |= frontier
             frontier = {other for network in self._networks for each in frontier for other in links(network).get(each, ())} - reached
@@ -362,7 +367,8 @@ def _within(scope: Scope, pairs: Pairs, senders: list[EndSet], portions: Iterabl
     boxes = [box for box in pairs if box[SENDER] & own]
     for targets, elements in portions:
         if near := [box for box in boxes if box[TARGET] & elements]:
-            some, others = spread(near, SENDER), spread(near, TARGET)
+            some = spread(near, SENDER)
+            others = spread(near, TARGET)
             # Leave out the only sender as its own target. The internet would try every router to reach itself.
             others &= ~own if own.bit_count() == 1 else -1
             yield [scope.among(each, some) for each in senders], [scope.among(each, others) for each in targets]
@@ -421,7 +427,8 @@ def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, l
 
 def _receiver(network: ReadNetwork, landing: Landing) -> str:
     """Format a receiver, such as `db1 at 10.0.2.2:5432`."""
-    port, address = network.port(landing.name), f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
+    port = network.port(landing.name)
+    address = f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
     return f"{(port and port.friendly) or landing.name}{f' at {address}' if address else ''}{f':{landing.port}' if landing.port else ''}"
 
 

@@ -34,7 +34,9 @@ from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.reach.values import OUTPORT
 
-OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
+OK = "ok"
+FAILED = "failed"
+UNCLEAR = "unclear"
 NOT_EXAMINED = (
     "ARP, IPv6 neighbor discovery, MLD and other frames that are not IP",
     "packets of existing connections, and OVN's own replies to forged addresses",
@@ -218,7 +220,8 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
     if not sure and not is_routed_back and (plain.result != OK or not arrived):
         return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
-    example, listed = best_witness(sure or arrived).answer(), lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
+    example = best_witness(sure or arrived).answer()
+    listed = lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
     if sure:
         return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
     return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
@@ -274,7 +277,8 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
         verdict = YES if failing else UNKNOWN
     result = _result(expected, verdict)
     error = example.sentence if result == UNCLEAR else ""
-    against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
+    against = lines(network, failing, wrong.__getitem__)
+    undetermined = lines(network, parts, unknown.__getitem__)
     return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
 
 

@@ -84,7 +84,8 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
         attack = _attack(network, senders, targets, terms, ipv6) if terms.sources[ipv6] else None
         if attack is None:
             continue
-        ends, unread = _plan(network, senders, targets, terms, ipv6).senders, _not_understood(attack)
+        ends = _plan(network, senders, targets, terms, ipv6).senders
+        unread = _not_understood(attack)
         for target, packets, doubt in _at_targets(attack, targets, terms):
             elements = members(spread(packets.boxes, SENDER))
             own = sum(1 << element for element in elements if _is_same(ends[element], target, attack.watch, packets))
@@ -138,14 +139,17 @@ def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
 
 def protocols_of(traffic: Box, *, ipv6: bool) -> int:
     """The protocol numbers of some traffic. `icmp` means the family's own ICMP, and `other` all protocols without a name."""
-    found, icmp = int(traffic[PROTOCOL]), 1 << headers.icmp_of(ipv6=ipv6)
+    found = int(traffic[PROTOCOL])
+    icmp = 1 << headers.icmp_of(ipv6=ipv6)
     named = icmp | sum(1 << number for number in PROTOCOLS.values())
     return found & ~(1 << ICMP) | (icmp if found >> ICMP & 1 else 0) | (headers.BYTES & ~named if found & OTHERS == OTHERS else 0)
 
 
 def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
     """The packets that belong to `traffic`, judged by their L4 port either as sent or as delivered."""
-    found, left, port = [], packets.boxes, packets.fields[slot.TP_DST]
+    found = []
+    left = packets.boxes
+    port = packets.fields[slot.TP_DST]
     for kind in traffic:
         has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
         is_any = not has_ports or (isinstance(port, int) and kind[PORT] >> port & 1)
@@ -155,13 +159,15 @@ def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
 
 @remembered
 def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> _Plan:
-    planned, watch = _Plan({}, {}), watch_of(network, targets, ipv6)
+    planned = _Plan({}, {})
+    watch = watch_of(network, targets, ipv6)
     for end in sorted(senders, key=lambda end: end.key):
         for spoofer in _machine(network, end, watch, terms) if end.port else _outsider(network, end, watch, terms):
             assert spoofer.member.port is not None
             pinned = f"{spoofer.member.address} {spoofer.member.address.mac}" if spoofer.sources is None else ""
             element = network.spoofer_number(f"{end.key} {spoofer.member.port.name} {pinned}")
-            planned.spoofers[element], planned.senders[element] = spoofer, end
+            planned.spoofers[element] = spoofer
+            planned.senders[element] = end
     return planned
 
 
@@ -169,7 +175,8 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
     """A `Spoofer` for each port by which an external sender's packets can enter. A sender on the internet can use only destinations
     that external routers would send to that port.
     """
-    ipv6, span = watch.ipv6, span_of(end, ipv6=watch.ipv6)
+    ipv6 = watch.ipv6
+    span = span_of(end, ipv6=watch.ipv6)
     own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
     if span and not (terms.well_behaved and end == NEIGHBOR):
         for port in ports_of(network, end):
@@ -201,7 +208,9 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
     """A `Spoofer` for the VM's own port and for each port of its containers, which it can use by VLAN tag. Port security is applied
     later, when the packets are followed.
     """
-    ipv6, anywhere, is_named = watch.ipv6, ANY_ADDRESS[watch.ipv6], "@" in end.key and not network.port(end.key)
+    ipv6 = watch.ipv6
+    anywhere = ANY_ADDRESS[watch.ipv6]
+    is_named = "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
     for port in ports if terms.well_behaved else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]:
         named = (parse_address(text, mac_in((*port.addresses, *port.security))) for text in end.addresses)
@@ -231,7 +240,8 @@ def secured_addresses(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | N
 
 def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterator[tuple[End, PacketSet, str]]:
     """The delivered packets, each with the target that they are attributed to, and a description of any uncertainty."""
-    network, ipv6 = attack.network, attack.watch.ipv6
+    network = attack.network
+    ipv6 = attack.watch.ipv6
     by_port: dict[str, list[End]] = {}
     for end in targets:
         for each in ports_of(network, end):

@@ -34,7 +34,9 @@ class Gate:
     def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False, up: Collection[str] = ()) -> None:
         """`up` has the names of the ports that are up, if the preview lacks the hosts' state."""
         self._before, self._after = preview.networks()
-        self._upstream, self._well_behaved, self._up = preview.upstream_networks(), well_behaved, up
+        self._upstream = preview.upstream_networks()
+        self._well_behaved = well_behaved
+        self._up = up
         self._at_risk = [(need, _without(self._after, need.ports)) for need in needs if need.ports]
         self._rebinds = any(each.old and each.new and each.table in (sb.PortBinding, sb.DatapathBinding) for each in preview.southbound)
 

@@ -22,7 +22,8 @@ def moved_ports(after: Store, network: ReadNetwork, change: Change, key: str) ->
     former = set(getattr(change.old, key, ()) if key in ("gateway_chassis", "ha_chassis") else ())
     if all(_stays(network, port.name, members, former) for port, members in users):
         return set()
-    names, uuids = {port.name for port, _ in users}, {port.uuid for port, _ in users}
+    names = {port.name for port, _ in users}
+    uuids = {port.uuid for port, _ in users}
     for router in after.rows(nb.LogicalRouter).values():
         if not uuids.isdisjoint(router.ports):
             names |= {ports[uuid].name for uuid in router.ports if RouterPortOptions.reside_on_redirect_chassis(ports[uuid].options)}
@@ -34,7 +35,8 @@ def _users(after: Store, uuid: str) -> Iterator[tuple[Any, list[Any]]]:
     external = (port for port in after.rows(nb.LogicalSwitchPort).values() if port.type == "external")
     ports: list[Any] = [*after.rows(nb.LogicalRouterPort).values(), *external]
     for port in ports:
-        group, own = after.rows(nb.HAChassisGroup).get(port.ha_chassis_group), getattr(port, "gateway_chassis", ())
+        group = after.rows(nb.HAChassisGroup).get(port.ha_chassis_group)
+        own = getattr(port, "gateway_chassis", ())
         rows: Mapping[Any, Any] = after.rows(nb.HAChassis) if group else after.rows(nb.GatewayChassis)
         members = group.ha_chassis if group else own
         if uuid in (port.uuid, port.ha_chassis_group, *own, *members):
@@ -43,7 +45,8 @@ def _users(after: Store, uuid: str) -> Iterator[tuple[Any, list[Any]]]:
 
 def _stays(network: ReadNetwork, name: str, members: list[Any], former: set[str]) -> bool:
     """Whether a port keeps its host. `former` has the UUIDs of the members before the change, if the change is one of their list."""
-    port, uuids = network.port(f"cr-{name}") or network.port(name), {each.uuid for each in members}
+    port = network.port(f"cr-{name}") or network.port(name)
+    uuids = {each.uuid for each in members}
     host = network.chassis(network.host_number(port.chassis)) if port else None
     active = {each.uuid for each in members if host and each.chassis_name == host.name}
     only_loses_standbys = bool(active) and uuids < former

@@ -67,7 +67,8 @@ def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:
 
 def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
     """Whether DHCP options give a port the subnet and the router that its switch has. Any subnet fits a switch without routers."""
-    port, subnet = network.port(name), parse_address(row.cidr)
+    port = network.port(name)
+    subnet = parse_address(row.cidr)
     if port is None or subnet is None or not is_served(row) or not row.options.keys().isdisjoint(_OVERRIDES):
         return False
     if subnet.ipv6:
@@ -85,6 +86,7 @@ def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
 
 def _leads_to(row: nb.DHCPOptions, routers: list[PortAddress]) -> bool:
     """Whether DHCP options have a default route, and all routes use these routers, except those to the metadata service."""
-    default, tables = default_routes(row.options), routing_tables(row.options)
+    default = default_routes(row.options)
+    tables = routing_tables(row.options)
     hops = {hop for table in (default, *tables) for prefix, hop in table if not is_within(prefix.partition("/")[0], _LINK_LOCAL)}
     return all("0.0.0.0/0" in dict(table) for table in tables) and hops <= set(map(str, routers))

@@ -54,7 +54,10 @@ class LineFacts:
 
     def __init__(self, network: ReadNetwork, expected: Expectation, up: Collection[str] = ()) -> None:
         """`up` has the names of the ports that are up, if the network lacks the hosts' state."""
-        self.network, self.parts, self._ends, self._up = network, parts_of(network, expected), ends_of(network, expected), up
+        self.network = network
+        self.parts = parts_of(network, expected)
+        self._ends = ends_of(network, expected)
+        self._up = up
         self.ports = {end.port for end in chain(*self._ends) if end.port}
         self.answered = [box for part in self.parts for box in part.answered]
         self._passages = [passage for part in self.parts for passage in part.passages]
@@ -77,10 +80,12 @@ class LineFacts:
                 yield Fact(FactKind.PLAIN_ADDRESS, (dimension, key), f"{key} as an address that leads to no port"), _ALL_PACKETS
 
     def _of_vms(self, today: LineFacts) -> Iterator[UsedFact]:
-        network, ports = self.network, set(self.ports)
+        network = self.network
+        ports = set(self.ports)
         is_new_service = not any(landing.port for landing, _ in today._landings)
         for (name, _, l4_port), boxes in self._landings:
-            port, guest = network.port(name), network.guests.get(name)
+            port = network.port(name)
+            guest = network.guests.get(name)
             if l4_port:
                 ports.update(present(port))
                 is_known = is_new_service or bool(guest and l4_port in guest.listens)
@@ -90,7 +95,8 @@ class LineFacts:
         for name in sorted(without_lease(network, ports)):
             yield Fact(FactKind.STATIC_ADDRESS, name, f"a static address in {name}, which would get no DHCP reply"), self.answered
         for sending in self._sendings:
-            sent, switch = sending.packets, sending.packets.datapath
+            sent = sending.packets
+            switch = sending.packets.datapath
             is_routed = sent.ipv6 and sending.next_hop != sent.destination and network.kind_at(sent.fields[INPORT]) not in OUTWARD
             if is_routed and advertised(today.network, switch.uuid) not in (set(), advertised(network, switch.uuid)):
                 sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
@@ -110,7 +116,8 @@ class LineFacts:
 
     def _segments(self) -> Iterator[UsedFact]:
         """The segments that carry unicast packets. If a switch has only one, the facts of the paths show whether it is needed."""
-        network, ports = self.network, []
+        network = self.network
+        ports = []
         for sending in chain(*(passage.sendings for passage in self._passages if passage.answered)):
             for arrival in sending.arrivals:
                 ports += [network.localnet_at(sending.packets.fields[INPORT]), *(network.port(name) for _, name in arrival.assumed)]
@@ -131,7 +138,8 @@ class LineFacts:
     def _vm_addresses(self, today: LineFacts) -> Iterator[UsedFact]:
         """The addresses of the VMs that have several of one family today. A new address stands in for those that are gone."""
         for end, addresses in today._by_address.items():
-            (dimension, element, _), own = end, self._by_address.get(end, {})
+            dimension, element, _ = end
+            own = self._by_address.get(end, {})
             if len(addresses) > 1:
                 for address in addresses:
                     boxes = own.get(address, [] if own.keys() <= addresses.keys() else _ALL_PACKETS)

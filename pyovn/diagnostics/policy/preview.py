@@ -162,11 +162,13 @@ class Preview:
 
     def claim_gateway_ports(self) -> bool:
         """Bind the ports that the transactions have given to gateway routers, as their hosts would. Returns whether there are any."""
-        southbound, updates = self.stores[1], []
+        southbound = self.stores[1]
+        updates = []
         ports = (change.new for change in self.southbound if isinstance(change.new, sb.PortBinding))
         for row in (row for row in ports if row.type == "l3gateway" and not row.chassis):
             for chassis in southbound.find(sb.Chassis, "name", PortOptions.l3gateway_chassis(row.options)):
-                where, claim = [["_uuid", "==", ["uuid", row.uuid]]], {"chassis": ["uuid", chassis.uuid]}
+                where = [["_uuid", "==", ["uuid", row.uuid]]]
+                claim = {"chassis": ["uuid", chassis.uuid]}
                 updates.append({"op": "update", "table": "Port_Binding", "where": where, "row": claim})
         if updates:
             transact_json(southbound.database, updates)
@@ -231,12 +233,14 @@ class Preview:
         return self._networks(as_upstream=True) if own_flows(flows, self._acls()) or self._changes_own_flows() else None
 
     def _networks(self, *, as_upstream: bool) -> tuple[ReadNetwork, ReadNetwork]:
-        indexes, (northbound, southbound) = RowListCache(KEPT_ROWS), map(undone, self._compiled, (self.northbound, self.southbound))
+        indexes = RowListCache(KEPT_ROWS)
+        northbound, southbound = map(undone, self._compiled, (self.northbound, self.southbound))
         if as_upstream:
             southbound = without_own_flows(southbound, self._acls_before)
         before = ReadNetwork(northbound, southbound, indexes=indexes, outside=self.outside)
         after = ReadNetwork(*self._fetches(as_upstream=as_upstream), indexes=indexes, outside=self.outside)
-        after.end_number, after.spoofer_number = before.end_number, before.spoofer_number
+        after.end_number = before.end_number
+        after.spoofer_number = before.spoofer_number
         return before, after
 
 

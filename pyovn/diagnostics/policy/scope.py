@@ -374,7 +374,8 @@ class _Side:
         return {each.uuid: rows[each.northbound] for each in datapaths if each.northbound in rows}
 
     def _balancers(self, datapath: str) -> list[nb.LoadBalancer]:
-        northbound, row = self._network.northbound, self._rows[datapath]
+        northbound = self._network.northbound
+        row = self._rows[datapath]
         groups = northbound.among(nb.LoadBalancerGroup, "_uuid", row.load_balancer_group)
         return northbound.among(nb.LoadBalancer, "_uuid", [*row.load_balancer, *(each for group in groups for each in group.load_balancer)])
 
@@ -572,7 +573,8 @@ class _Side:
 
     def _is_dead_end(self, router: str) -> bool:
         """Whether a router has no load balancer, no other router behind it, and no NAT rule that leads out of its own switches."""
-        row, linked = self._rows[router], links(self._network)
+        row = self._rows[router]
+        linked = links(self._network)
         inner = linked.get(router, set()) - self.providers
         if (
             row.load_balancer
@@ -596,7 +598,8 @@ class _Side:
     def _tenant(self, datapath: str) -> frozenset[str]:
         """The datapaths of a tenant, with those of all tenants that have a route to it."""
         if datapath not in self._tenants:
-            tenant, entering = set[str](), {datapath}
+            tenant = set[str]()
+            entering = {datapath}
             while entering:
                 tenant.update(*(distances(self._network, each, self.providers) for each in entering))
                 own = [self._addresses_of_routers(tenant, ipv6) for ipv6 in (False, True)]
@@ -610,14 +613,16 @@ class _Side:
     def _addresses_of_routers(self, tenant: set[str] | frozenset[str], ipv6: bool) -> RangeSet:
         """The addresses that resolve to the routers of a tenant."""
         ports = [port for router in self._routers(tenant) for port in self._router_ports(router)]
-        macs, texts = {mac_in((port.mac,)) for port in ports}, [text for port in ports for text in port.networks]
+        macs = {mac_in((port.mac,)) for port in ports}
+        texts = [text for port in ports for text in port.networks]
         texts += (address for mac in macs for address in self._bindings.get(mac, ()))
         return union([_parsed(texts, ipv6), *(self._rewrites(ipv6).get(each, NOTHING) for each in tenant)])
 
     @cached_property
     def _bindings(self) -> dict[int, list[str]]:
         """The IP addresses that routers have bound to each MAC address."""
-        southbound, found = self._network.southbound, dict[int, list[str]]()
+        southbound = self._network.southbound
+        found = dict[int, list[str]]()
         rows: list[sb.MACBinding | sb.StaticMACBinding] = [*southbound.where(sb.MACBinding), *southbound.where(sb.StaticMACBinding)]
         for row in rows:
             found.setdefault(mac_in((row.mac,)), []).append(row.ip)
@@ -633,7 +638,8 @@ class _Side:
     @cached_property
     def _hops(self) -> dict[str, list[RangeSet]]:
         """The IPv4 and IPv6 next hops of each router."""
-        northbound, found = self._network.northbound, {}
+        northbound = self._network.northbound
+        found = {}
         for datapath, row in self._rows.items():
             if isinstance(row, nb.LogicalRouter):
                 texts = [route.nexthop for route in northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes)]

@@ -83,7 +83,8 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
     new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
     for element in new:
         for twin in members(spread(other.packets.boxes, SENDER)):
-            mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
+            mine = own.attack.spoofers[element]
+            theirs = other.attack.spoofers[twin]
             if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
                 theirs.sources is None
             ):
@@ -101,7 +102,8 @@ def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
 
 def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
     """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary traffic in `reported`."""
-    number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
+    number = arrival.attack.network.end_number
+    everything = _everything(ipv6=arrival.packets.ipv6)
     for box in reported:
         if box[TARGET] >> number(arrival.target.key) & 1:
             senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
@@ -117,9 +119,13 @@ def _everything(*, ipv6: bool) -> Box:
 
 def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
     """The packets whose source addresses are not spoofed."""
-    network, ipv6, genuine = arrival.attack.network, arrival.packets.ipv6, []
+    network = arrival.attack.network
+    ipv6 = arrival.packets.ipv6
+    genuine = []
     for element in members(spread(boxes, SENDER)):
-        end, spoofer, own = arrival.senders[element], arrival.attack.spoofers[element], dict[int, object]()
+        end = arrival.senders[element]
+        spoofer = arrival.attack.spoofers[element]
+        own = dict[int, object]()
         if end.port is None:
             own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
         elif spoofer.sources is not None:
@@ -131,7 +137,8 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
 @remembered
 def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
     """The possible addresses of external neighbors: those of the physical subnets, and private ones that are not used inside."""
-    outward, closed = list[PortAddress](), list[PortAddress]()
+    outward = list[PortAddress]()
+    closed = list[PortAddress]()
     for switch in network.switches():
         (outward if switch.uuid in physical_ports(network) else closed).extend(own for _, own in network.routers(switch.uuid))
     machines = RangeSet.of(each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())

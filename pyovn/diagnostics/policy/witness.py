@@ -79,8 +79,11 @@ class Witness(NamedTuple):
 
     def microflow(self) -> str:
         """The packet for `ovn-trace`. A fragment is shown with its datagram's ports."""
-        fields, ipv6, protocol = self.fields, self.arrival.packets.ipv6, self.fields[slot.NW_PROTO]
-        version, (source, destination) = 6 if ipv6 else 4, (text_of(each, ipv6=ipv6) for each in self.addresses)
+        fields = self.fields
+        ipv6 = self.arrival.packets.ipv6
+        protocol = self.fields[slot.NW_PROTO]
+        version = 6 if ipv6 else 4
+        source, destination = (text_of(each, ipv6=ipv6) for each in self.addresses)
         words: dict[str, object] = {
             "inport": quote(self.port.name), "eth.src": format_mac(fields[slot.ETH_SRC]),
             "eth.dst": format_mac(fields[slot.ETH_DST]), f"ip{version}.src": source, f"ip{version}.dst": destination,
@@ -101,13 +104,18 @@ class Witness(NamedTuple):
 
     def oddities(self) -> Iterator[str]:
         """Describe how the packet differs from an ordinary packet to the target's own address."""
-        fields, ipv6, destination, kind = self.fields, self.arrival.packets.ipv6, self.addresses[1], self.kind
+        fields = self.fields
+        ipv6 = self.arrival.packets.ipv6
+        destination = self.addresses[1]
+        kind = self.kind
         own = self.arrival.attack.spoofers[self.point[SENDER]].member.address
         if self.unusual_source:
             yield f"from {self.unusual_source}"
         if text_of(destination, ipv6=ipv6) not in self.arrival.target.addresses or self.arrival.target == INTERNET:
             yield f"to {text_of(destination, ipv6=ipv6)}"
-        icmp, target, hop = (fields[slot.TP_SRC], fields[slot.TP_DST]), self.arrival.target.port, fields[slot.ETH_DST]
+        icmp = (fields[slot.TP_SRC], fields[slot.TP_DST])
+        target = self.arrival.target.port
+        hop = fields[slot.ETH_DST]
         is_detour = target is not None and target.datapath == self.port.datapath and hop != mac_in(target.addresses)
         properties = {
             f"from the MAC address {format_mac(fields[slot.ETH_SRC])}": fields[slot.ETH_SRC] != own.mac,
@@ -128,15 +136,19 @@ class Witness(NamedTuple):
 
     def answer(self) -> Answer:
         """Trace this packet alone, and explain how it arrives."""
-        attack, sender, target = self.arrival.attack, self.arrival.senders[self.point[SENDER]], self.arrival.target
-        network, outport = attack.network, self.arrival.packets.fields[OUTPORT]
+        attack = self.arrival.attack
+        sender = self.arrival.senders[self.point[SENDER]]
+        target = self.arrival.target
+        network = attack.network
+        outport = self.arrival.packets.fields[OUTPORT]
         box = tuple(exactly([at]) if isinstance(each, RangeSet) else 1 << at for at, each in zip(self.point, self.arrival.packets.boxes[0]))
         element = self.point[SENDER]
         alone = Attack(network, {element: attack.spoofers[element]}, attack.watch, [(box[SENDER], -1, *box[PROTOCOL:])], tracing=True)
         last = next((each for each in (*alone.delivered, *alone.reflected) if each.fields[OUTPORT] == outport), None)
         departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
         leg = Leg(self.port, "", "", "", True, tables_passed(network, last, self.point) if last else (), departed, departed is not None)
-        question, odd = Question(network, sender, target, self.kind), ", ".join(self.oddities())
+        question = Question(network, sender, target, self.kind)
+        odd = ", ".join(self.oddities())
         sentence = f"{sender.name} reaches {target.name}"
         by_chance = ("which backend or next hop its connection gets",) if self.arrival.packets.choices else ()
         assumed = (f"a machine behind {port} that answers for the next hop" for _, port in self.arrival.packets.assumed)
@@ -148,8 +160,10 @@ class Witness(NamedTuple):
 
 def witness_of(arrival: Arrival, box: Box) -> Witness:
     """The packet in `box` that is closest to what an ordinary VM would send."""
-    element, ipv6 = min(members(box[SENDER]), key=lambda each: arrival.senders[each].key), arrival.packets.ipv6
-    spoofer, target = arrival.attack.spoofers[element], arrival.target
+    element = min(members(box[SENDER]), key=lambda each: arrival.senders[each].key)
+    ipv6 = arrival.packets.ipv6
+    spoofer = arrival.attack.spoofers[element]
+    target = arrival.target
     addresses = [each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6]
     protocol = next((each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL]))
     ports = (CLIENT_PORT, 1) if protocol in NAMES else (ANSWERS[protocol][0], 0) if protocol in ANSWERS else (0, 0)
@@ -180,7 +194,8 @@ class Exposed:
     """Adapts arrivals to the `Part` protocol of `listing.py`."""
 
     def __init__(self, network: ReadNetwork, found: Sequence[Arrival]) -> None:
-        self._number, self._found = network.end_number, found
+        self._number = network.end_number
+        self._found = found
         self.senders: dict[int, End] = {}
         self.targets = {self._number(each.target.key): each.target for each in found}
         self.boxes = tidy(list({plain for each in found for box in each.packets.boxes for plain in self._plain(each, box)}))
@@ -199,7 +214,9 @@ class Exposed:
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
         """An example packet between two endpoints."""
-        start, goal, theirs = self.senders[sender], self.targets[target], []
+        start = self.senders[sender]
+        goal = self.targets[target]
+        theirs = []
         for each in self._found:
             if each.target == goal:
                 elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)

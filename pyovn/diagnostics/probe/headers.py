@@ -10,7 +10,8 @@ from pyovn.packet.ipv6 import FRAGMENT
 
 ARP = -1
 """The `protocol` of an ARP message."""
-GENEVE_PORT, VXLAN_PORT = 6081, 4789
+GENEVE_PORT = 6081
+VXLAN_PORT = 4789
 
 
 class Headers(NamedTuple):

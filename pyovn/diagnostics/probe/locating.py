@@ -127,7 +127,8 @@ class Locator:
 
     def _ignores_neighbors(self, receiver: LogicalPort) -> bool:
         """Whether a guest on the sender's own switch and host leaves an ARP request unanswered. OVN would answer that in its place."""
-        plan, vm = self._path.plan, self._path.receivers[receiver]
+        plan = self._path.plan
+        vm = self._path.receivers[receiver]
         is_neighbor = receiver.datapath == plan.sender.datapath and str(plan.next_hop) == str(plan.probe.target)
         if self._vm is None or vm.device is None or not is_neighbor:
             return False
@@ -200,7 +201,8 @@ class Locator:
 
     def too_large(self, trial: Trial) -> Outcome | None:
         """The hop that loses a large probe, although small ones are answered. None if no single hop does."""
-        path, size = self._path, trial.probe.size
+        path = self._path
+        size = trial.probe.size
         for port, vm in path.receivers.items():
             if fault := narrow_device(called(port), vm, size):
                 return self._found(fault)

@@ -12,7 +12,9 @@ from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.explain.verdict import NO, UNCONFIRMED, YES, judged
 from pyovn.diagnostics.probe.fault import Fault
 
-ANSWERED, LOCATED, UNLOCATED = Fate.ARRIVES, Fate.LOST, Fate.PERHAPS_LOST
+ANSWERED = Fate.ARRIVES
+LOCATED = Fate.LOST
+UNLOCATED = Fate.PERHAPS_LOST
 
 
 class Outcome(NamedTuple):

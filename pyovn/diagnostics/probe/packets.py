@@ -24,7 +24,8 @@ NAME_SERVERS = 2
 """The DNS record type NS."""
 _DONT_FRAGMENT = 0x4000
 _MSS_OPTION = 2
-_SOLICITED_NODE, _SOLICITED_MAC = 0xFF0200000000000000000001FF << 24, 0x3333FF << 24
+_SOLICITED_NODE = 0xFF0200000000000000000001FF << 24
+_SOLICITED_MAC = 0x3333FF << 24
 _ERRORS = {
     (False, icmp4.UNREACHABLE): {0: "network unreachable", 1: "host unreachable", 2: "protocol unreachable", 3: "port unreachable"},
     (True, icmp6.UNREACHABLE): {0: "no route", 3: "address unreachable", 4: "port unreachable"},
@@ -96,7 +97,8 @@ class Probe(ABC):
         return 40 if self.source.ipv6 else 20
 
     def _ip_frame(self, protocol: int, body: bytes, hops: int = 64) -> bytes:
-        source, target = self.source, self.target
+        source = self.source
+        target = self.target
         if source.ipv6:
             packet = ipv6.build(ipv6.Ipv6(source.ip, target.ip, protocol, body, hops))
             return ethernet.build(ethernet.Ethernet(target.mac, source.mac, ETH_IPV6, packet))
@@ -116,7 +118,8 @@ class Probe(ABC):
         """The ICMP error about this probe, whose L4 header has the source port at an offset."""
         if packet.protocol != ICMP or not self._is_to_sender(packet):
             return None
-        kind, code = packet.number(0, 1), packet.number(1, 1)
+        kind = packet.number(0, 1)
+        code = packet.number(1, 1)
         is_too_big = kind == icmp6.TOO_BIG if packet.ipv6 else (kind, code) == (icmp4.UNREACHABLE, 4)
         if not is_too_big and (packet.ipv6, kind) not in _ERRORS:
             return None
@@ -324,8 +327,12 @@ class DhcpDiscover(Probe):
 class DhcpSolicit(Probe):
     """The first message of a DHCPv6 client. It lacks the option Rapid Commit, so no lease changes."""
 
-    SOLICIT, ADVERTISE = 1, 2
-    CLIENT_ID, ASSOCIATION, ADDRESS, ELAPSED = 1, 3, 5, 8
+    SOLICIT = 1
+    ADVERTISE = 2
+    CLIENT_ID = 1
+    ASSOCIATION = 3
+    ADDRESS = 5
+    ELAPSED = 8
 
     @property
     def title(self) -> str:
@@ -379,7 +386,8 @@ class NeighborQuery(Probe):
         return ()
 
     def frame(self) -> bytes:
-        source, wanted = self.source, self.target.ip
+        source = self.source
+        wanted = self.target.ip
         if not source.ipv6:
             request = arp.build(arp.Arp(arp.REQUEST, source.mac, source.ip, 0, wanted))
             return ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, source.mac, ETH_ARP, request))

@@ -68,7 +68,8 @@ class Plan(NamedTuple):
 
 def sending_port(question: Question) -> LogicalPort:
     """The port of the VM that sends. Raises `Unclear` unless it is known to have the source addresses of the question."""
-    start, network = question.start, question.network
+    start = question.start
+    network = question.network
     port = start.port
     if port is None or port.kind not in SENDING_KINDS:
         raise Unclear(f"--probe sends from the port of a VM, and {start.name} is none")

@@ -47,7 +47,8 @@ def wait_for_probe(session: Session, path: LocalPath, predicted: Answer, sender_
 
 def _sightings(session: Session, path: LocalPath) -> list[Sighting]:
     """The packets with the probe's mark, until the sender has finished or the time is over."""
-    host, probe = session.host, path.plan.probe
+    host = session.host
+    probe = path.plan.probe
     found = []
     end = host.now() + PATIENCE_S
     last_end = None

@@ -31,7 +31,8 @@ def symbolic(number: int, own: Bits, boxes: list[Box]) -> Bits:
 @effect(fields.Load)
 def load(walk: SetWalk, packets: PacketSet, action: fields.Load) -> None:
     """`FIELD = CONSTANT;`: set a field."""
-    target, receiver = _subfield(action.target), walk.context.receiver
+    target = _subfield(action.target)
+    receiver = walk.context.receiver
     at = target.field.slot
     if isinstance(action.value, str):
         port = walk.network.port_number(action.value)
@@ -54,8 +55,10 @@ def move(walk: SetWalk, packets: PacketSet, action: fields.Move) -> None:
 @effect(fields.Exchange)
 def exchange(walk: SetWalk, packets: PacketSet, action: fields.Exchange) -> None:
     """`FIELD <-> FIELD;`: swap two fields."""
-    left, right = _subfield(action.left), _subfield(action.right)
-    one, other = read(packets.fields, left), read(packets.fields, right)
+    left = _subfield(action.left)
+    right = _subfield(action.right)
+    one = read(packets.fields, left)
+    other = read(packets.fields, right)
     write(packets.fields, left, other)
     write(packets.fields, right, one)
 

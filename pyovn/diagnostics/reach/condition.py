@@ -70,7 +70,8 @@ def some(parts: Sequence[Predicate]) -> Predicate:
     return parts[0] if len(parts) == 1 else split
 
 
-ALWAYS, NEVER = every(()), some(())
+ALWAYS = every(())
+NEVER = some(())
 
 
 def negated(part: Predicate) -> Predicate:
@@ -81,7 +82,8 @@ def _resident(name: str) -> Predicate:
     """`is_chassis_resident(PORT)`. It holds for packets from a physical network, because they reach every chassis."""
 
     def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-        port, host = network.port(name), packets.fields[HOST]
+        port = network.port(name)
+        host = packets.fields[HOST]
         if port is None or port.kind in ("patch", "localnet"):
             return [], boxes
         return (boxes, []) if host == ANY_HOST else having(host, network.host_number(port.chassis), -1, boxes)

@@ -19,7 +19,10 @@ def conjuncts(match: str) -> list[str]:
     """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
     if "&&" not in match or _FLAT.fullmatch(match):
         return list(map(str.strip, match.split("&&")))
-    text, depth, start, closed = match.strip(), 0, 0, 0
+    text = match.strip()
+    depth = 0
+    start = 0
+    closed = 0
     parts = []
     for token in _STRUCTURE.finditer(text):
         depth += (token[0] == "(") - (token[0] == ")")

@@ -115,8 +115,10 @@ def sent_on_link(network: ReadNetwork, clients: list[PartyMember], server: PortA
 
 
 def _first_packets(context: WalkContext, traffic: list[Box]) -> PacketSet:
-    sender, target = context.sender, context.receiver
-    port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
+    sender = context.sender
+    target = context.receiver
+    port = next(iter(sender.members.values())).port
+    boxes = [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
     assert port is not None
     if context.on_hosts:
         for host in (NO_HOST, *context.absent):
@@ -140,7 +142,8 @@ def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
     port = arrival.fields[OUTPORT]
     host = ANY_HOST if context.network.kind_at(port) == "localnet" else arrival.fields[HOST]
     packets = entering(arrival.datapath, port, host, arrival.boxes)
-    packets.connections, packets.choices = arrival.connections, arrival.choices
+    packets.connections = arrival.connections
+    packets.choices = arrival.choices
     put_ends(packets.fields, turned(ends_of(arrival.fields)))
     _with_headers(packets, arrival.fields[slot.ETH_DST], _SYN_ACK, ipv6=arrival.ipv6)
     return _send(context.turned(), packets, partial(_at_sender, context))
@@ -158,7 +161,9 @@ def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> 
     if not boxes or (not is_half_open and all(context.network.datapath(each).is_router for each in translating)):
         return None
     packets = request.packets.copy(boxes)
-    packets.connections, packets.choices, packets.fields[slot.TCP_FLAGS] = reply.connections, reply.choices, tracking.ACK
+    packets.connections = reply.connections
+    packets.choices = reply.choices
+    packets.fields[slot.TCP_FLAGS] = tracking.ACK
     return _forward(context, packets, request.next_hop, partial(_at_target, context, packets))
 
 
@@ -166,7 +171,8 @@ def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort, mac:
     """Send requests that have left OVN to a MAC address behind `localnet`, as an external router on that port's VLAN would."""
     packets = entering(context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes)
     packets.fields[: slot.REG0], packets.connections, packets.choices = left.fields[: slot.REG0], left.connections, left.choices
-    packets.fields[slot.ETH_SRC], packets.fields[slot.ETH_DST] = UNKNOWN_MAC, mac
+    packets.fields[slot.ETH_SRC] = UNKNOWN_MAC
+    packets.fields[slot.ETH_DST] = mac
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
 
 
@@ -176,15 +182,19 @@ def understood(request: PacketSet, reply: PacketSet) -> Divided:
 
 
 def _with_headers(packets: PacketSet, mac: Bits, flags: Bits, *, ipv6: bool) -> PacketSet:
-    fields, protocol = packets.fields, packets.fields[slot.NW_PROTO]
-    fields[slot.ETH_SRC], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = mac, ETH_IPV6 if ipv6 else ETH_IPV4, TTL
+    fields = packets.fields
+    protocol = packets.fields[slot.NW_PROTO]
+    fields[slot.ETH_SRC] = mac
+    fields[slot.ETH_TYPE] = ETH_IPV6 if ipv6 else ETH_IPV4
+    fields[slot.NW_TTL] = TTL
     fields[slot.TCP_FLAGS] = number_at(flags, protocol) if isinstance(protocol, int) else flags
     return packets
 
 
 def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[Box]:
     """The packets that have reached their target: its port, or any port if the target is only an address."""
-    target, outport = context.receiver, last.fields[OUTPORT]
+    target = context.receiver
+    outport = last.fields[OUTPORT]
     anywhere, boxes = divide(last.boxes, TARGET, target.portless)
     if last.is_echo_reply:
         return _at_sender(context, last.copy(anywhere))
@@ -216,7 +226,9 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
 
 def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
     """The frames for a target of type `external` that have left by a localnet port of its switch. Its machine is on that network."""
-    target, mac, port = context.receiver, last.fields[slot.ETH_DST], context.network.port_at(last.fields[OUTPORT])
+    target = context.receiver
+    mac = last.fields[slot.ETH_DST]
+    port = context.network.port_at(last.fields[OUTPORT])
     boxes = divide(last.boxes, TARGET, target.external & on_segments(context.network, target).get(port, 0) if port else 0)[0]
     if mac == UNKNOWN_MAC and last.assumed:
         # The machine of a disabled port has answered ARP from the physical network.
@@ -226,7 +238,8 @@ def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
 
 def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> bool:
     """Whether a VM with `unknown` addresses has received a flooded copy of a frame for a machine on its physical network."""
-    network, mac = context.network, last.fields[slot.ETH_DST]
+    network = context.network
+    mac = last.fields[slot.ETH_DST]
     if port.kind not in MACHINES or "unknown" not in port.addresses or not network.localnets(port.datapath):
         return False
     return not isinstance(mac, int) or network.fdb(port.datapath).get(mac) != network.port_number(port.name)
@@ -234,7 +247,8 @@ def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> b
 
 def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
     """Whether a VM has received frames for the MAC address of a machine on its physical network."""
-    outport, mac = last.fields[OUTPORT], last.fields[slot.ETH_DST]
+    outport = last.fields[OUTPORT]
+    mac = last.fields[slot.ETH_DST]
     port = context.network.port_at(outport)
     is_unicast = isinstance(mac, int) and not mac >> MULTICAST_BIT & 1
     return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
@@ -242,7 +256,8 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets by the routes that their sender is known to have. Without such a route, send them by the addresses of the switch."""
-    left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
+    left = packets.boxes
+    routers = [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
     for hop, routed in _by_known_routes(context, packets):
         sendings = (
@@ -258,7 +273,8 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
 
 
 def _by_known_routes(context: WalkContext, packets: PacketSet) -> Iterator[tuple[int, PacketSet]]:
-    network, localnet = context.network, context.network.localnet_at(packets.fields[INPORT])
+    network = context.network
+    localnet = context.network.localnet_at(packets.fields[INPORT])
     if localnet is None:
         yield from ((hop, packets.copy(tidy(boxes))) for hop, boxes in routing.by_next_hop(network, packets).items() if boxes)
         return
@@ -272,7 +288,8 @@ def _by_known_routes(context: WalkContext, packets: PacketSet) -> Iterator[tuple
 def _at_sender(context: WalkContext, last: PacketSet) -> list[Box]:
     """The replies that have reached the sender's port, or a physical router that leads to the sender."""
     network = context.network
-    entry, port = network.localnet_at(context.sender.port), network.localnet_at(last.fields[OUTPORT])
+    entry = network.localnet_at(context.sender.port)
+    port = network.localnet_at(last.fields[OUTPORT])
     if entry is None or port is None or not network.outside.router:
         return equal(last.fields[OUTPORT], context.sender.port, last.boxes)[0]
     routes = (route for router in connected_routers(network, entry.datapath) for route in routes_onto(network, router, port.datapath))
@@ -290,7 +307,9 @@ def _by_subnets(
     forwards = forwards or context.network.kind_at(packets.fields[INPORT]) in OUTWARD
     routed, alone = (packets.boxes, []) if forwards and routers else in_networks(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
-        routed, alone, forwards = packets.boxes, [], True
+        routed = packets.boxes
+        alone = []
+        forwards = True
     elif routers and alone:
         others, alone = divide(alone, context.sender.dimension, routing.with_router(context.sender, routers))
         if others:

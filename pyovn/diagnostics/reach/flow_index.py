@@ -18,7 +18,8 @@ from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import sb
 
 _OCTET = r"(?:0|[1-9]\d*)"
-_IPV4, _MAC = rf"{_OCTET}(?:\.{_OCTET}){{3}}", "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
+_IPV4 = rf"{_OCTET}(?:\.{_OCTET}){{3}}"
+_MAC = "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
 _COMPARISON = re.compile(
     r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == \{?\d+\.)'
     r"|ip6\.(?:src|dst)|nd\.target|xxreg0)"
@@ -69,7 +70,8 @@ def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     for field, port, address, _ in comparisons[:1] if comparisons[0][0] == "arp.tpa" and comparisons[0][2] else reversed(comparisons):
         if port or (address and field in _FIELDS and field != "xxreg0"):
             return ((field, -1, port or address),)
-    field, ipv6 = comparisons[-1][0], comparisons[-1][0] == "xxreg0" or comparisons[-1][0] in _IPV6_FIELDS
+    field = comparisons[-1][0]
+    ipv6 = comparisons[-1][0] == "xxreg0" or comparisons[-1][0] in _IPV6_FIELDS
     return _networks(field, comparisons[-1][3], ipv6)
 
 

@@ -72,7 +72,8 @@ class LogicalTable:
     __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle", "stage_name")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
-        self._parts, small = parts, [part for part in parts if len(part.flows) <= LARGE]
+        self._parts = parts
+        small = [part for part in parts if len(part.flows) <= LARGE]
         merged = small[0] if len(small) == 1 else FlowIndex({uuid: flow for part in small for uuid, flow in part.flows.items()})
         indexes = [*(part for part in parts if len(part.flows) > LARGE), merged]
         flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
@@ -93,7 +94,8 @@ class LogicalTable:
 
     def _look(self, fields: list[Bits]) -> PossibleFlows:
         left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
-        flows, rival = [flow for flow, _ in left], max(self._top, left[1][0].priority if len(left) > 1 else -1)
+        flows = [flow for flow, _ in left]
+        rival = max(self._top, left[1][0].priority if len(left) > 1 else -1)
         loads = loads_of(flows[0].actions) if left and left[0][1] and flows[0].priority > rival else None
         by_group: dict[int, dict[str, list[sb.LogicalFlow]]] = {}
         for flow in flows:
@@ -125,7 +127,8 @@ class LogicalTables:
     """A cache of the logical tables of the datapaths that packets have reached."""
 
     def __init__(self, southbound: FetchedRows, kept: RowListCache) -> None:
-        self._southbound, self._kept = southbound, kept
+        self._southbound = southbound
+        self._kept = kept
         self._flows: dict[str, dict[TableId, FlowIndex]] = {}
         """The flow indexes of each datapath or datapath group, by table."""
         self._owners: dict[str, set[str]] = {}

@@ -103,13 +103,15 @@ class ForgedWalk(SetWalk):
     """
 
     def __init__(self, context: WalkContext, sets: Sequence[PacketSet], watch: Watch, limit: int) -> None:
-        self._watch, self._limit = watch, limit
+        self._watch = watch
+        self._limit = limit
         self.reflected: list[PacketSet] = []
         """The replies that routers have generated. They are recorded but not followed."""
         super().__init__(context, sets)
 
     def send(self, packets: PacketSet) -> None:
-        watch, destination = self._watch, packets.destination
+        watch = self._watch
+        destination = packets.destination
         if packets.source == DESTINATION[watch.ipv6] or (not isinstance(destination, int) and destination != DESTINATION[watch.ipv6]):
             self.reflected.append(packets)
             return
@@ -131,7 +133,8 @@ class ForgedWalk(SetWalk):
 
     def _of_interest(self, packets: PacketSet) -> list[Box]:
         """Of the packets that enter an egress pipeline, return those whose delivery matters for the `Watch`."""
-        outport, watch = packets.fields[OUTPORT], self._watch
+        outport = packets.fields[OUTPORT]
+        watch = self._watch
         port = self.network.port_at(outport)
         if watch.bystanders and port and (peer := self.network.peer(port)) and peer.datapath in watch.bystanders:
             return []
@@ -147,7 +150,8 @@ class ForgedWalk(SetWalk):
             raise Undecidable("there are too many kinds of packets to analyze; list fewer VMs in each line of the check file")
         left = packets.boxes
         for _, rivals in groupby(flows, lambda flow: flow.priority):
-            before, taken = left, set[str]()
+            before = left
+            taken = set[str]()
             for flow in rivals:
                 if taken - {flow.actions} and "^" not in flow.match:
                     self._try_again(flow, packets, before, left)
@@ -189,7 +193,8 @@ class ForgedWalk(SetWalk):
         inside, outside = super()._test(flow, packets, whole)
         for is_later, some in enumerate(having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_LATER, fragments)):
             more, less = super()._test(flow, _as_fragment(packets, is_later=bool(is_later)), some) if some else ([], [])
-            inside, outside = inside + more, outside + less
+            inside = inside + more
+            outside = outside + less
         return (tidy(inside), tidy(outside)) if inside else ([], boxes)
 
 
@@ -256,13 +261,16 @@ class Attack:
         self, network: ReadNetwork, spoofers: Mapping[int, Spoofer], watch: Watch, packets: list[Box], *, tracing: bool = False,
         max_steps: int = MAX_STEPS,
     ) -> None:  # fmt: skip
-        self.network, self.spoofers, self.watch = network, spoofers, watch
+        self.network = network
+        self.spoofers = spoofers
+        self.watch = watch
         network.memory.note_walk()
         self._party = Party(network, SENDER, {element: each.member for element, each in spoofers.items()})
         nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
         watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}
         context = WalkContext(network, self._party, nobody, tracing=tracing, visits=new_visits(network), watched=watched)
-        self.context, limit = context, network.steps + max_steps
+        self.context = context
+        limit = network.steps + max_steps
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}
@@ -319,7 +327,8 @@ class Attack:
         if self.watch.bystanders:
             routers = self.network.routers(switch)
             ignored = {own.mac for _, own in routers} - {own.mac for port, own in routers if port.datapath not in self.watch.bystanders}
-            idle, others = idle | ignored, others - ignored
+            idle = idle | ignored
+            others = others - ignored
         return exactly(idle - others - {UNKNOWN_MAC})
 
     def _returning(self, packets: PacketSet) -> Iterator[PacketSet]:
@@ -327,7 +336,9 @@ class Attack:
         port = self.network.localnet_at(packets.fields[OUTPORT])
         if port is None:
             return
-        network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)
+        network = self.network
+        mac = packets.fields[slot.ETH_DST]
+        outsiders = self._able_to_send(packets)
         is_inside = isinstance(mac, int) and any(contains(each.macs, mac) for each in attachments(network, network.segment(port)))
         is_routed = self.watch.through_external_routers and not is_inside
         for ports in physical_ports(network).values():
@@ -351,7 +362,9 @@ class Attack:
         for listener, routable in self._routes(entry.datapath).items():
             if routed := within(packets.destination, routable, boxes)[0]:
                 again = self._entering(packets, entry, routed)
-                again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
+                again.fields[slot.ETH_SRC] = UNKNOWN_MAC
+                again.fields[slot.ETH_DST] = listener
+                again.doubt = OUTSIDE_ROUTER
                 yield again
 
     def _routes(self, switch: str) -> dict[int, Sequence[Range]]:
@@ -395,7 +408,9 @@ class Attack:
     def _entering(self, packets: PacketSet, port: LogicalPort, boxes: list[Box]) -> PacketSet:
         entered = entering(self.network.datapath(port.datapath), self.network.port_number(port.name), self.network.host_of(port), boxes)
         entered.fields[: slot.REG0] = packets.fields[: slot.REG0]
-        entered.choices, entered.doubt, entered.trail = packets.choices, packets.doubt, packets.trail
+        entered.choices = packets.choices
+        entered.doubt = packets.doubt
+        entered.trail = packets.trail
         return on_wire(entered)
 
 

@@ -30,15 +30,18 @@ AS_TRACKED = bits_of(Tabulated(FRAGMENT, 2, {each: 0 if each & REASSEMBLES else 
 VALID, INVALID = 1, 2
 """The one-element sets of the `VALIDITY` dimension."""
 
-SYN, USUAL_TTL = 0x02, 64
-ONLY_ZERO, BYTES = 1, numbers([(0, 255)])
+SYN = 0x02
+USUAL_TTL = 64
+ONLY_ZERO = 1
+BYTES = numbers([(0, 255)])
 _OPENING = BitSource(TCP_FLAGS, 12).having(SYN, 0x3F)
 ND_AND_MLD_TYPES = numbers([(130, 136), (143, 143)])
 """The ICMPv6 types of neighbor discovery and MLD. Like ARP, they bypass all ACLs and do not count as traffic."""
 _EXTENSIONS = sum(1 << number for number in (0, 43, 44, 51, 60))
 """The protocol numbers of IPv6 extension headers. Flows match on the protocol that follows them, so they never see these numbers."""
 
-ANY_MAC, UNICAST = matching(0, 0, 48), matching(0, 1 << 40, 48)
+ANY_MAC = matching(0, 0, 48)
+UNICAST = matching(0, 1 << 40, 48)
 _ZERO = exactly([0])
 _TAGS = _ZERO | matching(slot.VLAN_PRESENT, slot.VLAN_PRESENT, 16)
 
@@ -65,7 +68,8 @@ def choose_freely(fields: list[Bits], *, ipv6: bool) -> None:
     """Set each header field to the symbolic value of its dimension."""
     for at, origin in _CHOSEN.items():
         fields[at] = bits_of(origin)
-    fields[slot.ETH_TYPE], fields[slot.NW_FRAG] = ETH_IPV6 if ipv6 else ETH_IPV4, AS_SENT
+    fields[slot.ETH_TYPE] = ETH_IPV6 if ipv6 else ETH_IPV4
+    fields[slot.NW_FRAG] = AS_SENT
     fields[slot.IPV6_SRC if ipv6 else slot.NW_SRC], fields[slot.IPV6_DST if ipv6 else slot.NW_DST] = SOURCE[ipv6], DESTINATION[ipv6]
 
 
@@ -76,7 +80,8 @@ def icmp_of(*, ipv6: bool) -> int:
 
 def all_packets(*, ipv6: bool) -> list[Box]:
     """Every packet of an address family, from any sender."""
-    icmp, ported = 1 << icmp_of(ipv6=ipv6), 1 << UDP | 1 << SCTP
+    icmp = 1 << icmp_of(ipv6=ipv6)
+    ported = 1 << UDP | 1 << SCTP
     others = BYTES & ~(icmp | ported | 1 << TCP | (_EXTENSIONS if ipv6 else 0))
     kinds = (
         (1 << TCP, -1, -1, numbers([(0, 0xFFF)])), (ported, -1, -1, ONLY_ZERO),
@@ -118,9 +123,12 @@ def certain(boxes: Sequence[Box], *, ipv6: bool) -> list[Box]:
     """
     found = [box for box in boxes if box[VALIDITY] == VALID | INVALID]
     found += opening([box for box in boxes if box[VALIDITY] == VALID], ipv6=ipv6)
-    both, as_sent, reassembled = list[Box](), list[Box](), list[Box]()
+    both = list[Box]()
+    as_sent = list[Box]()
+    reassembled = list[Box]()
     for box in found:
-        own, twins = box[FRAGMENT] & (1 << REASSEMBLES) - 1, ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES
+        own = box[FRAGMENT] & (1 << REASSEMBLES) - 1
+        twins = ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES
         for some, fragments in ((both, own & twins), (as_sent, own & ~twins), (reassembled, twins & ~own & ~ONLY_ZERO)):
             if fragments:
                 some.append((*box[:FRAGMENT], fragments, *box[FRAGMENT + 1 :]))

@@ -34,7 +34,8 @@ def _refusal(security: tuple[str, ...], table: Table) -> Predicate:
             inside, boxes = guard(network, packets, boxes)
             further = _refusal(security, Table.CLAIM) if outcome is Outcome.NEXT and inside else NEVER
             more, less = (inside, []) if outcome is Outcome.FAIL else further(network, packets, inside)
-            refused, passed = refused + more, passed + less
+            refused = refused + more
+            passed = passed + less
         return refused, passed + boxes
 
     return split
@@ -42,7 +43,8 @@ def _refusal(security: tuple[str, ...], table: Table) -> Predicate:
 
 def _refused(table: Table, walk: SetWalk, packets: PacketSet) -> Divided:
     """`check_in_port_sec()` and `check_out_port_sec()`."""
-    fields, doubtful = packets.fields, packets.boxes
+    fields = packets.fields
+    doubtful = packets.boxes
     passed: list[Box] = []
     if table is Table.SEND:
         used = fields[INPORT], fields[slot.ETH_SRC], packets.source
@@ -71,7 +73,8 @@ def _to_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
 
 def _from_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
     """The replies to hairpin packets."""
-    zone, ends = nat_zone(packets, "snat"), ends_of(packets.fields)
+    zone = nat_zone(packets, "snat")
+    ends = ends_of(packets.fields)
     boxes = [box for each in packets.connections if each.zone == zone for box in same_ends(each.answer, ends, packets.boxes)[0]]
     return boxes, subtract(packets.boxes, boxes)
 
@@ -90,7 +93,8 @@ connections, so they return 0.
 @effect(checks.Check)
 def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[PacketSet] | None:
     """Run an action such as `R = check_in_port_sec();`, splitting the packets by its result."""
-    target, (boxes, others) = subfield_of(action.target), CHECKS[action.keyword](walk, packets) if action.keyword in CHECKS else ([], [])
+    target = subfield_of(action.target)
+    boxes, others = CHECKS[action.keyword](walk, packets) if action.keyword in CHECKS else ([], [])
     write(packets.fields, target, 0)
     if not boxes:
         return None

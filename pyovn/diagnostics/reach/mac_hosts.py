@@ -21,7 +21,8 @@ from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 def receiving_host(network: ReadNetwork, packets: PacketSet) -> Bits:
     """`host_of_mac` for the destination of packets on a switch."""
-    mac, switch = packets.fields[slot.ETH_DST], packets.datapath.uuid
+    mac = packets.fields[slot.ETH_DST]
+    switch = packets.datapath.uuid
     if isinstance(mac, int):
         return host_of_mac(network, switch, mac)
     dimension = dimension_of(mac)

@@ -96,7 +96,8 @@ def _split_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: lis
 
 
 def _split_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-    port, key = packets.fields[at], packets.datapath.key
+    port = packets.fields[at]
+    key = packets.datapath.key
     if at == INPORT and packets.pipeline is Pipeline.EGRESS:
         return _on_each_host(packets, boxes, lambda host, some: within(port, _members(network, key, name, host), some))
     return within(port, _members(network, key, name, ANY_HOST), boxes)

@@ -40,8 +40,13 @@ from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMPV6
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
-BROADCAST, GROUPS, SOLICITED_NODE = 0xFFFFFFFFFFFF, 0x3333FF, 0xFF0200000000000000000001FF
-SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
+BROADCAST = 0xFFFFFFFFFFFF
+GROUPS = 0x3333FF
+SOLICITED_NODE = 0xFF0200000000000000000001FF
+SOLICIT = 135
+ADVERT = 136
+REQUEST = 1
+REPLY = 2
 
 
 class Resolution:
@@ -52,7 +57,10 @@ class Resolution:
     """
 
     def __init__(self, context: WalkContext, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
-        self._scene, self._port, self._target, self._gateway = context, asker.fields[INPORT], target, gateway
+        self._scene = context
+        self._port = asker.fields[INPORT]
+        self._target = target
+        self._gateway = gateway
         self.left = asker.boxes
         """The packets whose next hop is unresolved."""
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
@@ -134,7 +142,8 @@ class Resolution:
         return within(self._target, absent.ranges(), boxes)[0]
 
     def _reply(self, received: PacketSet) -> PacketSet:
-        number, network = received.fields[OUTPORT], self._scene.network
+        number = received.fields[OUTPORT]
+        network = self._scene.network
         port = network.port_at(number)
         assert port is not None
         reply = entering(received.datapath, number, ANY_HOST if port.kind == "localnet" else received.fields[HOST], received.boxes)
@@ -145,7 +154,8 @@ class Resolution:
 
 def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
     """Split packets by whether the VM behind a port owns their destination address, or their ARP or ND target."""
-    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
+    wanted = packets.fields[slot.ND_TARGET] or packets.destination
+    receiver = context.receiver
     there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
     matching, others = equal(receiver.ip, wanted, there)
     left = left + others
@@ -170,18 +180,26 @@ def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> 
 def _request(asker: PacketSet, target: Bits) -> PacketSet:
     """The ARP request or neighbor solicitation for an address."""
     request = entering(asker.datapath, asker.fields[INPORT], asker.fields[HOST], asker.boxes)
-    fields, request.hops = request.fields, asker.hops
+    fields = request.fields
+    request.hops = asker.hops
     fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
     if asker.ipv6:
         # If the target is a spoofer's arbitrary address, solicit it by unicast, which routers and VMs also answer. The solicited-node
         # address would need the target's low 24 bits, and these cannot be expressed as a short list of ranges.
         low = 0 if is_chosen(target) else cut(target, 0, 24), 24
-        fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
-        fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
+        fields[slot.ETH_DST] = join((low, (GROUPS, 24)))
+        fields[slot.ETH_TYPE] = ETH_IPV6
+        fields[slot.NW_TTL] = 255
+        fields[slot.NW_PROTO] = ICMPV6
+        fields[slot.TP_SRC] = SOLICIT
+        fields[slot.ND_TARGET] = target
         fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = asker.source, target if is_chosen(target) else join((low, (SOLICITED_NODE, 104)))
     else:
-        fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_PROTO] = BROADCAST, ETH_ARP, REQUEST
-        fields[slot.NW_SRC], fields[slot.NW_DST] = asker.source, target
+        fields[slot.ETH_DST] = BROADCAST
+        fields[slot.ETH_TYPE] = ETH_ARP
+        fields[slot.NW_PROTO] = REQUEST
+        fields[slot.NW_SRC] = asker.source
+        fields[slot.NW_DST] = target
     return request
 
 
@@ -190,7 +208,9 @@ def _turn(packets: PacketSet, mac: Bits) -> None:
     fields = packets.fields
     fields[slot.ETH_SRC], fields[slot.ETH_DST] = mac, fields[slot.ETH_SRC]
     if packets.ipv6:
-        fields[slot.TP_SRC], fields[slot.ARP_SHA], fields[slot.ARP_THA] = ADVERT, 0, mac
+        fields[slot.TP_SRC] = ADVERT
+        fields[slot.ARP_SHA] = 0
+        fields[slot.ARP_THA] = mac
         fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = fields[slot.ND_TARGET], fields[slot.IPV6_SRC]
     else:
         fields[slot.NW_PROTO], fields[slot.NW_SRC], fields[slot.NW_DST] = REPLY, fields[slot.NW_DST], fields[slot.NW_SRC]
@@ -217,13 +237,15 @@ def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[Packe
 @effect(neighbors.GetMac)
 def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequence[PacketSet] | None:
     """`get_arp(PORT, IP);` uses a MAC binding, or else resolves the address."""
-    network, ipv6 = walk.network, action.address.bits != 32
+    network = walk.network
+    ipv6 = action.address.bits != 32
     number, target = (read(packets.fields, subfield_of(ref)) for ref in (action.port, action.address))
     port = network.port_at(number)
     packets.fields[slot.ETH_DST] = 0
     if port is None:
         return None
-    parts, known = [], {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
+    parts = []
+    known = {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
     bound, left = looked_up(target, known, packets.boxes)
     for ip, boxes in bound:
         parts.append(packets.copy(boxes))
@@ -238,7 +260,8 @@ def resolve_by_router(
 ) -> tuple[list[Resolution], list[Box]]:
     """Send a router port's ARP or ND requests for the next hop of some packets. Also returns the packets that stay unresolved."""
     network = context.network
-    peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
+    peer = network.peer(port)
+    own = next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if peer is None or own is None:
         return [], packets.boxes
     # A distributed gateway port sends its ARP and ND requests from its gateway chassis.
@@ -269,11 +292,13 @@ def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: 
 @effect(neighbors.GetFdb)
 def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
     """`PORT = get_fdb(MAC);`: look up the port on which the MAC address was learned."""
-    learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
+    learned = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid)
+    target = subfield_of(action.target)
     # Any frame can move the entries of these ports. The best case is that there is no entry, so that the frames are flooded.
     for port in contested_learners(walk.network, packets.datapath.uuid):
         learned = {mac: number for mac, number in learned.items() if number != walk.network.port_number(port.name)}
-    parts, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
+    parts = []
+    known, others = looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
     for mac, boxes in [*known, (-1, tidy(others))] if others else known:
         parts.append(packets.copy(boxes))
         write(parts[-1].fields, target, learned.get(mac, 0))

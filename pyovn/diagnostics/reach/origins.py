@@ -16,7 +16,8 @@ class BitSource:
     """A source whose value is the dimension's element itself, such as the protocol number or the L4 port."""
 
     def __init__(self, dimension: int, bits: int) -> None:
-        self.dimension, self.bits = dimension, bits
+        self.dimension = dimension
+        self.bits = bits
 
     def at(self, element: int) -> int:
         """The value that this source has for one element of the dimension."""

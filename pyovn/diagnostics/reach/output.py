@@ -85,7 +85,9 @@ def select(walk: SetWalk, packets: PacketSet, action: balance.Select) -> None:
 
 def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     """Move packets from the ingress pipeline to the egress pipeline of each of their output ports."""
-    network, context, outport = walk.network, walk.context, packets.fields[OUTPORT]
+    network = walk.network
+    context = walk.context
+    outport = packets.fields[OUTPORT]
     if not isinstance(outport, int):
         _to_port(walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host)
         return
@@ -112,7 +114,8 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         boxes = owned(context, real, packets)[0] if is_known else packets.boxes
         if boxes:
             member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
-            further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
+            further = packets.copy(boxes)
+            host = network.host_of(port) if isinstance(member, int) else context.receiver.host
             # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the packet there.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
@@ -160,7 +163,8 @@ def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: Logi
 
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
     """Start the egress pipeline of a port, on the chassis where the port is."""
-    fields, near = packets.fields, packets.fields[HOST]
+    fields = packets.fields
+    near = packets.fields[HOST]
     if walk.follows_physical_networks and (unused := on_other_segment(walk.network, packets, outport, host)):
         # These packets are not lost, because their copy on the host's own segment stands for them.
         packets.boxes = subtract(packets.boxes, unused)
@@ -170,7 +174,9 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         # Without flags.loopback, no packet leaves by the port that it came from.
         _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
     if walk.context.on_hosts and host != ANY_HOST:
-        pairs, datapath, absent = host_pairs(packets, host), packets.datapath.uuid, walk.context.absent
+        pairs = host_pairs(packets, host)
+        datapath = packets.datapath.uuid
+        absent = walk.context.absent
         cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
     by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
@@ -181,14 +187,17 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
     ):
         by_vxlan = subtract(by_vxlan, lost)
         _lose(walk, packets, lost)
-    fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
+    fields[OUTPORT] = outport
+    fields[HOST] = near if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
-    packets.pipeline, packets.table = Pipeline.EGRESS, 0
+    packets.pipeline = Pipeline.EGRESS
+    packets.table = 0
     if (port := walk.network.port_at(outport)) and port.kind == JOINED:
         _to_other_zone(walk, packets, walk.network.home(port), by_vxlan)
         return
     if by_vxlan:
-        further, packets.boxes = on_wire(_cleared(packets.copy(tidy(by_vxlan)))), subtract(packets.boxes, by_vxlan)
+        further = on_wire(_cleared(packets.copy(tidy(by_vxlan))))
+        packets.boxes = subtract(packets.boxes, by_vxlan)
         further.fields[INPORT] = 0
         walk.send(further)
     if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
@@ -209,7 +218,8 @@ def _to_other_zone(walk: SetWalk, packets: PacketSet, home: LogicalPort, by_vxla
     for inport, boxes in (*parts, (0, by_vxlan)):
         if boxes:
             further = on_wire(_cleared(packets.copy(tidy(boxes))))
-            further.datapath, further.hops = network.datapath(home.datapath), packets.hops + 1
+            further.datapath = network.datapath(home.datapath)
+            further.hops = packets.hops + 1
             further.fields[INPORT], further.fields[OUTPORT] = inport, network.port_number(home.name)
             further.fields[HOST] = network.host_of(home) or further.fields[HOST]
             walk.send(further)
@@ -247,7 +257,8 @@ def on_wire(packets: PacketSet) -> PacketSet:
 
 def _leave(walk: SetWalk, packets: PacketSet) -> None:
     """Output packets from the egress pipeline: out of the logical network, or into the port's peer datapath."""
-    network, outport = walk.network, _cleared(packets).fields[OUTPORT]
+    network = walk.network
+    outport = _cleared(packets).fields[OUTPORT]
     port = network.port_at(outport)
     if port is not None and port.kind == "localnet":
         _to_physical(walk, packets, port)
@@ -268,12 +279,14 @@ def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[Packet
     Other availability zones send their packets to that host. Packets from unbound ports are moved too if the switch has no localnet
     port: no other host could route them, and ovn-kubernetes puts all pods of such a switch there.
     """
-    network, name = walk.network, PortOptions.chassis_redirect_port(peer.options)
+    network = walk.network
+    name = PortOptions.chassis_redirect_port(peer.options)
     if not name:
         return [packets]
     moving, others = having(packets.fields[HOST], NO_HOST, -1, packets.boxes)
     if moving and network.localnets(packets.datapath.uuid):
-        moving, others = [], packets.boxes
+        moving = []
+        others = packets.boxes
     for port in network.ports(packets.datapath.uuid, "remote"):
         more, others = equal(packets.fields[INPORT], network.port_number(port.name), others)
         moving = moving + more
@@ -309,7 +322,10 @@ def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
 
 
 def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
-    packets.fields[INPORT], packets.fields[OUTPORT] = walk.network.port_number(port.name), 0
-    packets.datapath, packets.pipeline, packets.table = walk.network.datapath(port.datapath), Pipeline.INGRESS, 0
+    packets.fields[INPORT] = walk.network.port_number(port.name)
+    packets.fields[OUTPORT] = 0
+    packets.datapath = walk.network.datapath(port.datapath)
+    packets.pipeline = Pipeline.INGRESS
+    packets.table = 0
     packets.hops += 1
     walk.send(packets)

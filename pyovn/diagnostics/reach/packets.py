@@ -29,7 +29,9 @@ class PacketSet:
     )  # fmt: skip
 
     def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
-        self.datapath, self.pipeline, self.table = datapath, Pipeline.INGRESS, 0
+        self.datapath = datapath
+        self.pipeline = Pipeline.INGRESS
+        self.table = 0
         self.fields = fields
         self.boxes = boxes
         """The original packets that this set contains."""
@@ -53,8 +55,12 @@ class PacketSet:
         """A copy of all or some of the packets, with its own fields."""
         duplicate = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
         duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = self.pipeline, self.table, self.hops, self.connections
-        duplicate.stack, duplicate.choices, duplicate.assumed, duplicate.trail = self.stack, self.choices, self.assumed, self.trail
-        duplicate.doubt, duplicate.facts = self.doubt, self.facts
+        duplicate.stack = self.stack
+        duplicate.choices = self.choices
+        duplicate.assumed = self.assumed
+        duplicate.trail = self.trail
+        duplicate.doubt = self.doubt
+        duplicate.facts = self.facts
         return duplicate
 
     def onward(self) -> PacketSet:
@@ -97,5 +103,6 @@ class PacketSet:
 def entering(datapath: Datapath, port: Bits, host: Bits, boxes: list[Box]) -> PacketSet:
     """Packets that enter by a port, with all header fields zero."""
     fields: list[Bits] = [0] * (HOST + 1)
-    fields[INPORT], fields[HOST] = port, host
+    fields[INPORT] = port
+    fields[HOST] = host
     return PacketSet(datapath, fields, boxes)

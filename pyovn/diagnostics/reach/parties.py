@@ -43,7 +43,8 @@ class Party:
     """
 
     def __init__(self, network: ReadNetwork, dimension: int, members: Mapping[int, PartyMember]) -> None:
-        self.dimension, self.members = dimension, members
+        self.dimension = dimension
+        self.members = members
         self.ipv6 = next(iter(members.values())).address.ipv6
         self.port = self._bits(32, lambda each: network.port_number(each.port.name) if each.port else 0)
         self.host = self._bits(32, lambda each: network.host_of(each.port) if each.port else ANY_HOST)

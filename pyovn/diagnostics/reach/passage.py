@@ -95,7 +95,8 @@ class Passage:
         """Whether changed flows can affect this result. `flows` maps each (datapath, table) to the matches of its changed flows; the
         answer is True if a packet that reached that table satisfies one of them.
         """
-        network, visits = self.context.network, self.context.visits or {}
+        network = self.context.network
+        visits = self.context.visits or {}
         tried = ((match, packets) for place in flows.keys() & visits.keys() for match in flows[place] for packets in visits[place])
         views = ((match, seen) for match, packets in tried for seen in {packets, packets.as_tracked()})
         return any("^" in match or match_predicate(match)(network, seen, seen.boxes)[0] for match, seen in views)

@@ -107,7 +107,8 @@ def _has_vxlan(network: ReadNetwork) -> bool:
 @remembered
 def is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
     """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
-    one, other = network.chassis(near), network.chassis(far)
+    one = network.chassis(near)
+    other = network.chassis(far)
     return one is not None and other is not None and best_type(network.tunnel_types(one), network.tunnel_types(other)) == "vxlan"
 
 
@@ -195,9 +196,12 @@ class Distribution(NamedTuple):
 
 def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Distribution:
     """Split unicast frames by their destination MAC address, and ARP and ND requests by their target IP address."""
-    network, mac = context.network, packets.fields[slot.ETH_DST]
-    is_request, asked = cut(mac, MULTICAST_BIT, 1) == 1, packets.fields[slot.ND_TARGET] or packets.destination
-    switches, outside = attachments(network, network.segment(localnet)), packets.boxes
+    network = context.network
+    mac = packets.fields[slot.ETH_DST]
+    is_request = cut(mac, MULTICAST_BIT, 1) == 1
+    asked = packets.fields[slot.ND_TARGET] or packets.destination
+    switches = attachments(network, network.segment(localnet))
+    outside = packets.boxes
     entering: dict[str, list[Box]] = {}
     for switch in switches:
         boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
@@ -232,7 +236,8 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
 
 def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
     """The external IP addresses for which the sender of some packets has resolved their destination MAC address. Empty for ARP and ND."""
-    mac, inport = packets.fields[slot.ETH_DST], packets.fields[INPORT]
+    mac = packets.fields[slot.ETH_DST]
+    inport = packets.fields[INPORT]
     if packets.fields[slot.ETH_TYPE] == ETH_ARP or packets.fields[slot.ND_TARGET]:
         return set()
     if mac == UNKNOWN_MAC:
@@ -253,7 +258,8 @@ def _is_external_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) ->
     """Whether an address is the next hop of a route, and no router answers for it as a NAT address or VIP."""
     if not isinstance(address, int):
         return False
-    northbound, text = network.northbound, text_of(address, ipv6=ipv6)
+    northbound = network.northbound
+    text = text_of(address, ipv6=ipv6)
     if not northbound.where(nb.LogicalRouterStaticRoute, "nexthop", text, columns=""):
         return False
     # Look for a VIP in the routers' address sets, which avoids reading all load balancers.

@@ -36,7 +36,8 @@ class Forwarded(NamedTuple):
 
 def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Iterator[Forwarded]:
     """Of the packets that have left by a localnet port, those that a physical router sends to a segment of the logical network."""
-    network, switch = context.network, localnet.datapath
+    network = context.network
+    switch = localnet.datapath
     # The default router has no other subnets. Test them first, because finding that router reads the routes of all logical routers.
     if (
         not stated_routers(network, switch)
@@ -75,14 +76,16 @@ def _from_router(context: WalkContext, packets: PacketSet, router: Router, local
 
 def _onto(context: WalkContext, packets: PacketSet, entry: LogicalPort, route: PhysicalRoute) -> Iterator[Forwarded]:
     """The packets whose next hop answers the physical router's ARP request, as that router sends them."""
-    network, source = context.network, route.source
+    network = context.network
+    source = route.source
     asker = entering(network.datapath(entry.datapath), network.port_number(entry.name), ANY_HOST, packets.boxes)
     asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = UNKNOWN_MAC, packets.fields[slot.ETH_TYPE], packets.hops + 1
     asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
     for mac, boxes, assumed in Resolution(context, asker, route.via.ip if route.via else packets.destination).found:
         if not assumed:
             again = packets.copy(boxes)
-            again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST] = UNKNOWN_MAC, mac
+            again.fields[slot.ETH_SRC] = UNKNOWN_MAC
+            again.fields[slot.ETH_DST] = mac
             yield Forwarded(entry, again, is_for_ovn=True)
     if not route.via and entry.datapath != packets.datapath.uuid:
         machines = [address_of(machine.address) for machine in network.outside.machine if entry in ports_of_machine(network, machine)]

@@ -37,7 +37,9 @@ from pyovn.diagnostics.reach.walk import WalkContext
 
 def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
     """The packets for which their VM has a route from the user, from DHCP or to a stated router, by the route's next hop."""
-    inport, switch, left = packets.fields[INPORT], packets.datapath.uuid, packets.boxes
+    inport = packets.fields[INPORT]
+    switch = packets.datapath.uuid
+    left = packets.boxes
     tables = stated_routes(network, switch)
     if not packets.ipv6:
         tables = tables + [
@@ -84,8 +86,10 @@ def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort
 
 
 def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: LogicalPort, source: PortAddress) -> Iterator[Entering]:
-    network, switch = context.network, localnet.datapath
-    own, machine = [address for _, address in network.routers(switch)], stated_machines(network).get(str(source))
+    network = context.network
+    switch = localnet.datapath
+    own = [address for _, address in network.routers(switch)]
+    machine = stated_machines(network).get(str(source))
     left = in_networks(packets.destination, [subnet for subnet in own if subnet.covers(source)], packets.boxes)[1]
     physical = external_gateways(network, switch) if machine else []
     if machine and machine.gateway not in ("", *map(str, physical)) and localnet in ports_of_machine(network, machine):
@@ -123,7 +127,9 @@ def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
     """The packets that a physical router sends directly, although no OVN router is in their subnet. They are for a subnet of that router,
     a distributed floating IP, or the public address of a VM on the physical network.
     """
-    network, receiver, switch = context.network, context.receiver, packets.datapath.uuid
+    network = context.network
+    receiver = context.receiver
+    switch = packets.datapath.uuid
     beyond = in_networks(packets.destination, [own for _, own in network.routers(switch)], packets.boxes)[1]
     if not beyond:
         return []
@@ -156,13 +162,15 @@ def on_link(packets: PacketSet, routers: list[PortAddress], boxes: list[Box], *,
     for router in routers:
         own, others = (boxes, []) if forwards else in_networks(packets.source, [router], boxes)
         more, far = in_networks(packets.destination, [router], own)
-        near, boxes = near + more, others + far
+        near = near + more
+        boxes = others + far
     return near, boxes
 
 
 def beside(context: WalkContext, packets: PacketSet) -> Divided:
     """Split the packets of VMs without a router by whether their receiver may be in the same L2 domain."""
-    ports, peers = context.network.ports(packets.datapath.uuid), context.network.peers(packets.datapath.uuid)
+    ports = context.network.ports(packets.datapath.uuid)
+    peers = context.network.peers(packets.datapath.uuid)
     leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(context.network, packets.datapath.uuid)
     if leads_outside or not all(context.network.datapath(peer.datapath).is_router for peer in peers):
         return packets.boxes, []

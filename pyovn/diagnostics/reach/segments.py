@@ -11,7 +11,8 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases
 
 def on_other_segment(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits) -> list[Box]:
     """The packets that cannot go to `outport` on host `far`, because they would enter or leave by a segment that the host does not use."""
-    inport, near = packets.fields[INPORT], packets.fields[HOST]
+    inport = packets.fields[INPORT]
+    near = packets.fields[HOST]
     entry = segment_at(network, inport) if near == ANY_HOST and isinstance(inport, int) else None
     leaving = segment_at(network, outport) if isinstance(outport, int) else None
     if entry and leaving:

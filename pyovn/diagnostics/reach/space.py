@@ -66,7 +66,8 @@ def spread(boxes: Iterable[Box], dimension: int) -> int:
 
 def divide(boxes: list[Box], dimension: int, allowed: Any) -> Divided:
     """Split `boxes` into the packets whose value in `dimension` is in the set `allowed`, and the others."""
-    inside, outside = [], []
+    inside = []
+    outside = []
     for box in boxes:
         inner = box[dimension] & allowed
         if not inner:
@@ -74,7 +75,8 @@ def divide(boxes: list[Box], dimension: int, allowed: Any) -> Divided:
         elif inner == box[dimension]:
             inside.append(box)
         else:
-            before, after = box[:dimension], box[dimension + 1 :]
+            before = box[:dimension]
+            after = box[dimension + 1 :]
             inside.append((*before, inner, *after))
             outside.append((*before, box[dimension] ^ inner, *after))
     return inside, outside
@@ -92,7 +94,8 @@ def tidy(boxes: list[Box]) -> list[Box]:
     for dimension, others in cycle(_keys(*varying)):
         if len(set(map(others, boxes))) < len(boxes):
             # After a merge, all other dimensions must be tried again.
-            boxes, untried = _joined(boxes, dimension, others), len(varying)
+            boxes = _joined(boxes, dimension, others)
+            untried = len(varying)
         untried -= 1
         if not untried or len(boxes) < 2:
             break

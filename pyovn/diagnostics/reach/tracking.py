@@ -57,7 +57,8 @@ def nat_zone(packets: PacketSet, of_router: str) -> Zone:
 
 def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
     """Split packets by conntrack entry, and say whether each part is a reply. With `translated`, the packets have already passed NAT."""
-    ends, left = ends_of(packets.fields), packets.boxes
+    ends = ends_of(packets.fields)
+    left = packets.boxes
     for known in packets.connections:
         if known.zone[0] == zone[0]:
             for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
@@ -164,7 +165,8 @@ def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> No
 @effect(conntrack.CtCommit)
 def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
     """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
-    zone, parts = _zone(walk, packets, "dnat"), []
+    zone = _zone(walk, packets, "dnat")
+    parts = []
     for part, known, is_reply in _find(packets, zone, translated=True):
         old = known or _commit(part, zone, ends_of(part.fields))
         # Start from the connection's mark and label, so that bits that the actions do not set keep their values.
@@ -193,7 +195,9 @@ def ct_commit_to_zone(walk: SetWalk, packets: PacketSet, action: conntrack.CtCom
 
 def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], mark: int = 0) -> None:
     """Commit a connection with SNAT or DNAT to an address and port. Port 0 leaves the port unchanged."""
-    fields, address, sent = packets.fields, parse_address(to[0]), ends_of(packets.fields)
+    fields = packets.fields
+    address = parse_address(to[0])
+    sent = ends_of(packets.fields)
     assert address is not None
     ipv4, ipv6, port = (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
     fields[ipv6 if address.ipv6 else ipv4], fields[port] = address.ip, to[1] or fields[port]
@@ -229,7 +233,8 @@ def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, ad
             more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
             boxes = boxes + more
     if boxes:
-        later, packets.boxes = packets.copy(boxes), subtract(packets.boxes, boxes)
+        later = packets.copy(boxes)
+        packets.boxes = subtract(packets.boxes, boxes)
         _translate(later, zone, "src", (address, 0))
         walk.go_on(later)
 
@@ -249,7 +254,8 @@ def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
 
 def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone, host: int) -> None:
     """Send packets to each backend. If a host is given, use only the backends on that host."""
-    network, backends = walk.network, [each for each in action.backends if (":" in each.address) == packets.ipv6]
+    network = walk.network
+    backends = [each for each in action.backends if (":" in each.address) == packets.ipv6]
     if host != ANY_HOST:
         backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
     for backend, further in zip(backends, alternatives(packets, len(backends))):
@@ -282,7 +288,8 @@ def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -
     """
     if action.keyword != "ct_snat_to_vip":
         return None
-    sent, parts = ends_of(packets.fields), []
+    sent = ends_of(packets.fields)
+    parts = []
     for address, boxes in _hairpin_addresses(walk, packets):
         if boxes:
             parts.append(packets.copy(boxes))
@@ -294,7 +301,8 @@ def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -
 
 def _hairpin_addresses(walk: SetWalk, packets: PacketSet) -> Iterator[tuple[Bits, list[Box]]]:
     """Divide hairpin packets by their new source address."""
-    fields, sources = packets.fields, hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
+    fields = packets.fields
+    sources = hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
     vip = fields[slot.CT_IPV6_DST if packets.ipv6 else slot.CT_NW_DST]
     known, others = looked_up(vip, sources, packets.boxes)
     yield vip, others

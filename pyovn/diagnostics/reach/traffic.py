@@ -18,7 +18,8 @@ CLIENT_PORTS = numbers([(1024, LAST)])
 """The source ports of clients. Lower ports are excluded because some flows match them for services such as DHCP."""
 CLIENT_PORT = 50000
 """The source port that is used when a single packet is traced."""
-ANYBODY, NO_PORT = -1, 1
+ANYBODY = -1
+NO_PORT = 1
 OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, UDP, 43, 44, 51, ICMPV6, 59, 60, SCTP))
 """The IP protocols that flows can match only by number. Excludes protocols with ports or types, and IPv6 extension headers."""
 
@@ -88,7 +89,8 @@ def _traffic(word: str) -> list[Box]:
 
 def _range(text: str) -> Range:
     first, dash, last = text.partition("-")
-    low, high = whole_number(first, 0), whole_number(last if dash else first, 0)
+    low = whole_number(first, 0)
+    high = whole_number(last if dash else first, 0)
     if not 0 < low <= high <= LAST:
         raise BadTraffic(f"'{text}' is not a port: write a number from 1 to 65535, or a range such as 8000-8080")
     return low, high
@@ -97,7 +99,8 @@ def _range(text: str) -> Range:
 def describe(boxes: Iterable[Box]) -> str:
     """Format traffic in the syntax of `parse_traffic`, with source ports where they matter. Equal sets give equal text."""
     traffic = [(ANYBODY, ANYBODY, *box[PROTOCOL:]) for box in boxes]
-    named, missing = " ".join(_words(traffic)), " ".join(_words(subtract(list(ALL), traffic)))
+    named = " ".join(_words(traffic))
+    missing = " ".join(_words(subtract(list(ALL), traffic)))
     return "nothing" if not named else "all" if not missing else min(named, f"all except {missing}", key=len)
 
 

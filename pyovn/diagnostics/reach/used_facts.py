@@ -39,7 +39,9 @@ def _addresses(packets: PacketSet, field: Bits, boxes: list[Box]) -> Iterator[tu
 
 
 def _of_sender(context: WalkContext, sending: Sending, boxes: list[Box]) -> Iterator[UsedFact]:
-    network, sent, hop = context.network, sending.packets, sending.next_hop
+    network = context.network
+    sent = sending.packets
+    hop = sending.next_hop
     port = network.port_at(sent.fields[INPORT])
     router = text_of(hop, ipv6=sent.ipv6) if isinstance(hop, int) and hop != sent.destination else ""
     if port is None or port.kind not in OUTWARD:
@@ -57,7 +59,8 @@ def _of_sender(context: WalkContext, sending: Sending, boxes: list[Box]) -> Iter
 
 
 def _of_receiver(context: WalkContext, sent: PacketSet, arrival: PacketSet) -> Iterator[UsedFact]:
-    network, port = context.network, context.network.port_at(arrival.fields[OUTPORT])
+    network = context.network
+    port = context.network.port_at(arrival.fields[OUTPORT])
     if port is None:
         return
     for address, boxes in _addresses(arrival, arrival.destination, divide(arrival.boxes, TARGET, context.receiver.portless)[0]):

@@ -15,7 +15,9 @@ from pyovn.logical.sets import Range, contains, merge, to_cubes
 from pyovn.openflow.fields import FIELDS, Subfield
 from pyovn.packet import slot
 
-INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
+INPORT = slot.REG0 + 14
+OUTPORT = slot.REG0 + 15
+FLAGS = slot.REG0 + 10
 HOST = slot.REG0 + 16
 """The index of an extra field after the registers, which holds the number of the chassis that the packets are on."""
 
@@ -80,9 +82,11 @@ def cut(value: Bits, offset: int, bits: int) -> Bits:
     parts: list[tuple[Bits, int]] = []
     start = 0
     for piece in value:
-        first, last = max(start, offset), min(start + piece.bits, offset + bits)
+        first = max(start, offset)
+        last = min(start + piece.bits, offset + bits)
         if first < last:
-            inner, width = first - start, last - first
+            inner = first - start
+            width = last - first
             if piece.origin is None:
                 parts.append((piece.at >> inner & (1 << width) - 1, width))
             else:
@@ -199,7 +203,8 @@ def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
             outside += others
         if not inside:
             return [], boxes
-        wanted, mask = wanted >> bits, mask >> bits
+        wanted = wanted >> bits
+        mask = mask >> bits
     return inside, outside
 
 

@@ -165,7 +165,9 @@ class SetWalk:
     """Whether packets that leave by a localnet port are followed when they enter again."""
 
     def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exits: Callable[[PacketSet], bool] = lambda _: False) -> None:
-        self.context, self.network, self.exits = context, context.network, exits
+        self.context = context
+        self.network = context.network
+        self.exits = exits
         self.delivered: list[PacketSet] = []
         """The packets that have left the network, through the port in their `outport`."""
         self.lost: list[PacketSet] = []
@@ -206,12 +208,16 @@ class SetWalk:
 
     def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
         """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for remote ports."""
-        table_at, visits, uuid, word = self._tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+        table_at = self._tables.table
+        visits = self.context.visits
+        uuid = packets.datapath.uuid
+        word = _WORDS[packets.pipeline]
         remote = self._remote_ports.get(uuid)
         if remote is None:
             remote = self._remote_ports[uuid] = _remote_port_numbers(self.network, uuid)
         while True:
-            place, fields = (uuid, (word, packets.table)), packets.fields
+            place = (uuid, (word, packets.table))
+            fields = packets.fields
             if visits is not None:
                 visits.setdefault(place, []).append(packets)
             table = table_at(place)
@@ -237,7 +243,8 @@ class SetWalk:
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
         table = self._tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
-        name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
+        name_of = self.network.port_number.names.__getitem__
+        groups = partial(groups_of, self.network, packets)
         flows = table.candidates(packets.fields, packets.boxes, name_of, groups)
         if left := self._try_all(flows, packets):
             self.lost.append(self._matched(sb.LogicalFlow(table.any_uuid()), packets, left))
@@ -281,7 +288,8 @@ class SetWalk:
         with_ports, others = within(packets.fields[slot.NW_PROTO], _WITH_PORTS, boxes)
         unknown = packets.copy()
         unknown.fields[slot.NW_PROTO] = 0
-        (inside, outside), (more, less) = matches(self.network, unknown, with_ports), matches(self.network, packets, others)
+        inside, outside = matches(self.network, unknown, with_ports)
+        more, less = matches(self.network, packets, others)
         return inside + more, outside + less
 
     def _try(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:

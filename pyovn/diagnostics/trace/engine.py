@@ -28,7 +28,9 @@ from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 from pyovn.schemas import sb
 
-INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
+INPORT = slot.REG0 + 14
+OUTPORT = slot.REG0 + 15
+FLAGS = slot.REG0 + 10
 MAX_DEPTH = 4096 // 16
 """The maximum depth of nested table lookups, after which the trace reports a loop."""
 
@@ -246,7 +248,8 @@ def enter(step: Step, node: Node, datapath: Datapath, pipeline: Pipeline, flow: 
 
 def pipeline_title(step: Step, datapath: Datapath, pipeline: Pipeline) -> str:
     """The heading of a pipeline in the trace, such as `ingress(dp="…", inport="…")`."""
-    inport, outport = step.port_name(INPORT), step.port_name(OUTPORT)
+    inport = step.port_name(INPORT)
+    outport = step.port_name(OUTPORT)
     parts = [f'dp="{step.trace.names.datapath(datapath)}"'] + ([f'inport="{inport}"'] if inport else [])
     parts += [f'outport="{outport}"'] if pipeline is Pipeline.EGRESS else []
     return f"{pipeline.word}({', '.join(parts)})"

@@ -63,8 +63,10 @@ def move(step: Step, action: fields.Move) -> None:
 @simulates(fields.Exchange)
 def exchange(step: Step, action: fields.Exchange) -> None:
     """`FIELD <-> FIELD;`: swap two fields."""
-    left, right = subfield_of(action.left), subfield_of(action.right)
-    left_value, right_value = read_bits(step.flow, left), read_bits(step.flow, right)
+    left = subfield_of(action.left)
+    right = subfield_of(action.right)
+    left_value = read_bits(step.flow, left)
+    right_value = read_bits(step.flow, right)
     assign(step, action.left, right_value, _value(right, right_value))
     assign(step, action.right, left_value, _value(left, left_value))
 

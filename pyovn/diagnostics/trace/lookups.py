@@ -34,7 +34,8 @@ def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
     found = step.trace.network.ports(step.datapath).get(read_bits(step.flow, subfield_of(port)))
     if found is None:
         return None
-    rows, ip = step.trace.network.rows, _address(step, address)
+    rows = step.trace.network.rows
+    ip = _address(step, address)
     bindings = rows.where(sb.StaticMACBinding, "logical_port", found.name) + rows.where(sb.MACBinding, "logical_port", found.name)
     return next((row.mac for row in bindings if row.ip == ip), None)
 
@@ -145,7 +146,8 @@ def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
         step.add_node(Kind.REMARK, _ASSUMED_REQUEST)
     else:
         step.add_node(Kind.REMARK, _ASSUMED_REPLY)
-        step.flow[slot.NW_DST], step.flow[slot.ETH_DST] = 0xFFFFFFFF, 0xFFFFFFFFFFFF
+        step.flow[slot.NW_DST] = 0xFFFFFFFF
+        step.flow[slot.ETH_DST] = 0xFFFFFFFFFFFF
     assign(step, action.target, 1, "1")
 
 

@@ -136,7 +136,8 @@ def mirror(step: Step, action: flow.Mirror) -> None:
         step.add_node(Kind.REMARK, NO_TARGET)
         return
     packet = list(step.flow)
-    packet[INPORT], packet[OUTPORT] = 0, key
+    packet[INPORT] = 0
+    packet[OUTPORT] = key
     enter(step, step.add_node(Kind.TRANSFORMATION, "clone"), step.datapath, Pipeline.EGRESS, packet)
 
 

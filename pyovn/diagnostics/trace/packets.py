@@ -29,22 +29,27 @@ def _arp(packet: PacketFields) -> None:
     _clear_transport(packet)
     for at in (slot.NW_TOS, slot.NW_TTL, slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL):
         packet[at] = 0
-    packet[slot.ETH_TYPE], packet[slot.NW_PROTO] = ETH_ARP, 1
+    packet[slot.ETH_TYPE] = ETH_ARP
+    packet[slot.NW_PROTO] = 1
 
 
 def _icmp6_message(packet: PacketFields, kind: int) -> None:
     _clear_transport(packet)
-    packet[slot.NW_PROTO], packet[slot.NW_TTL], packet[slot.TP_SRC] = ICMPV6, 255, kind
+    packet[slot.NW_PROTO] = ICMPV6
+    packet[slot.NW_TTL] = 255
+    packet[slot.TP_SRC] = kind
 
 
 def _nd_ns(packet: PacketFields) -> None:
-    target, ttl = packet[slot.IPV6_DST], packet[slot.NW_TTL]
+    target = packet[slot.IPV6_DST]
+    ttl = packet[slot.NW_TTL]
     _icmp6_message(packet, 135)
     packet[slot.NW_TTL] = ttl
     packet[slot.ND_TARGET] = target
     packet[slot.IPV6_DST] = SOLICITED_NODE | target & 0xFFFFFF
     packet[slot.ETH_DST] = 0x333300000000 | packet[slot.IPV6_DST] & 0xFFFFFFFF
-    packet[slot.ARP_SHA], packet[slot.ARP_THA] = packet[slot.ETH_SRC], 0
+    packet[slot.ARP_SHA] = packet[slot.ETH_SRC]
+    packet[slot.ARP_THA] = 0
 
 
 def _nd_na(packet: PacketFields) -> None:
@@ -57,7 +62,10 @@ def _nd_na(packet: PacketFields) -> None:
 def _icmp4(packet: PacketFields) -> None:
     """Turn the packet into an ICMPv4 destination unreachable error, with the code host unreachable."""
     _clear_transport(packet)
-    packet[slot.NW_PROTO], packet[slot.NW_TTL], packet[slot.TP_SRC], packet[slot.TP_DST] = ICMP, 255, 3, 1
+    packet[slot.NW_PROTO] = ICMP
+    packet[slot.NW_TTL] = 255
+    packet[slot.TP_SRC] = 3
+    packet[slot.TP_DST] = 1
 
 
 def _icmp6(packet: PacketFields) -> None:
@@ -68,7 +76,8 @@ def _icmp6(packet: PacketFields) -> None:
 
 def _tcp_reset(packet: PacketFields) -> None:
     packet[slot.TP_SRC], packet[slot.TP_DST] = packet[slot.TP_DST], packet[slot.TP_SRC]
-    packet[slot.TCP_FLAGS], packet[slot.NW_TTL] = RST_ACK, 255
+    packet[slot.TCP_FLAGS] = RST_ACK
+    packet[slot.NW_TTL] = 255
 
 
 def _sctp_abort(packet: PacketFields) -> None:

@@ -111,7 +111,9 @@ class _Arrival(NamedTuple):
 
 class _Attempt:
     def __init__(self, site: Site, behavior: Behavior, request: Packet) -> None:
-        self._site, self._behavior, self._request = site, behavior, request
+        self._site = site
+        self._behavior = behavior
+        self._request = request
         self._traces: list[PacketTrace] = []
 
     def run(self) -> Outcome:
@@ -129,7 +131,8 @@ class _Attempt:
         return arrival is not None and arrival.packet == packet.reply()
 
     def _send(self, sender: Machine, packet: Packet, last_hop: int) -> _Arrival | None:
-        name, hop = sender.identity.name, self._behavior.next_hop(sender.identity, packet)
+        name = sender.identity.name
+        hop = self._behavior.next_hop(sender.identity, packet)
         mac = self._resolve(sender, hop) if hop else last_hop
         if mac is None:
             self._traces.append(PacketTrace(packet, (name,), unresolved=hop and hop.address))

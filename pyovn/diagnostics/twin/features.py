@@ -34,12 +34,22 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
 
-EXTERNAL, L2_GATEWAY, VTEP = "an external port", "the port of an L2 gateway", "the port of a VTEP gateway"
-LEARNED_ROUTE, ARP_PROXY, PASSTHRU = "a learned route", "an ARP proxy on a physical network", "vlan-passthru on a physical network"
-BRIDGED, CENTRALIZED, COMMIT_ALL = "redirect-type=bridged", "reside-on-redirect-chassis", "ct-commit-all"
-FLOATING_IP, PORT_RANGE, GATEWAY_ROUTER = "a distributed floating IP", "an external_port_range", "a gateway router"
-OWN_MAC, ROUTER_MAC = "a host with ovn-chassis-mac-mappings", "a host without ovn-chassis-mac-mappings"
-BETWEEN_HOSTS, VIP_ON_VLAN = "a physical network between two hosts", "a VIP on a tenant's physical network"
+EXTERNAL = "an external port"
+L2_GATEWAY = "the port of an L2 gateway"
+VTEP = "the port of a VTEP gateway"
+LEARNED_ROUTE = "a learned route"
+ARP_PROXY = "an ARP proxy on a physical network"
+PASSTHRU = "vlan-passthru on a physical network"
+BRIDGED = "redirect-type=bridged"
+CENTRALIZED = "reside-on-redirect-chassis"
+COMMIT_ALL = "ct-commit-all"
+FLOATING_IP = "a distributed floating IP"
+PORT_RANGE = "an external_port_range"
+GATEWAY_ROUTER = "a gateway router"
+OWN_MAC = "a host with ovn-chassis-mac-mappings"
+ROUTER_MAC = "a host without ovn-chassis-mac-mappings"
+BETWEEN_HOSTS = "a physical network between two hosts"
+VIP_ON_VLAN = "a VIP on a tenant's physical network"
 BALANCED_ON_ENTRY = "a switch's load balancer for packets from a physical network"
 SYMMETRIC_DNAT = "DNAT with ecmp_symmetric_reply"
 _ACTIONS = {
@@ -47,8 +57,11 @@ _ACTIONS = {
     "ct_lb_mark_local(": ("a distributed load balancer", "load_balancer"),
 }
 _PORT_TYPES = {"external": EXTERNAL, "l2gateway": L2_GATEWAY, "vtep": VTEP}
-TRANSIT, FUNCTION = "another availability zone's port of a transit router", "the port of a network function"
-QINQ, MIGRATION, EVPN = "a port with 802.1ad tags", "the port of a migrating VM", "EVPN"
+TRANSIT = "another availability zone's port of a transit router"
+FUNCTION = "the port of a network function"
+QINQ = "a port with 802.1ad tags"
+MIGRATION = "the port of a migrating VM"
+EVPN = "EVPN"
 
 NOT_IN_TWIN = (TRANSIT, FUNCTION, QINQ, MIGRATION, EVPN)
 """The features that the twin lacks too, because they need software or state outside the hosts' flows."""
@@ -160,7 +173,8 @@ def _of_port(network: ReadNetwork, port: LogicalPort) -> str:
 
 @remembered
 def _of_datapath(network: ReadNetwork, uuid: str) -> list[str]:
-    datapath, row = network.datapath(uuid), network.southbound.row(sb.DatapathBinding, uuid)
+    datapath = network.datapath(uuid)
+    row = network.southbound.row(sb.DatapathBinding, uuid)
     if datapath.is_router:
         routers = network.northbound.where(nb.LogicalRouter, "_uuid", datapath.northbound, columns="options")
         return [COMMIT_ALL for router in routers if RouterOptions.ct_commit_all(router.options)]
@@ -169,7 +183,8 @@ def _of_datapath(network: ReadNetwork, uuid: str) -> list[str]:
 
 
 def _in_router(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Feature]:
-    sent, southbound = journey.sent, network.southbound
+    sent = journey.sent
+    southbound = network.southbound
     if ROUTING in step.actions and southbound.where(sb.LearnedRoute, columns=""):
         (flows,) = southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", step.uuid]]], ("_uuid", "external_ids"))
         if any(southbound.hinted(sb.LearnedRoute, FlowIds.stage_hint(flow.external_ids)) for flow in flows):
@@ -190,7 +205,8 @@ def _in_router(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[F
 
 
 def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Feature]:
-    sent, switch = journey.sent, step.datapath.uuid
+    sent = journey.sent
+    switch = step.datapath.uuid
     yield from (feature._replace(boxes=step.boxes) for feature in _of_hosts(network, switch))
     for port in network.ports(switch, "external"):
         own = exactly(address.ip for address in addresses_in(port.addresses)).ranges()
@@ -217,7 +233,9 @@ def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> 
 @remembered
 def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
     """Whether the hosts on a switch's physical network send with their own MAC addresses, or with those of the routers."""
-    names, has_own, fixes = {network.segment(port)[0] for port in network.localnets(switch)}, False, []
+    names = {network.segment(port)[0] for port in network.localnets(switch)}
+    has_own = False
+    fixes = []
     for chassis in sorted(network.southbound.where(sb.Chassis), key=lambda row: row.name):
         for name in sorted(names.intersection(bridge_mappings(chassis))):
             if has_own_mac(chassis, name):

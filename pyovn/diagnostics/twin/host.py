@@ -42,7 +42,8 @@ class TwinHost:
         for network, bridge in sorted(mappings.items(), key=lambda mapping: mapping[0] not in used):
             if bridge not in bridges:
                 device = f"uplink{len(self.uplinks)}"
-                self.uplinks[device], bridges[bridge] = network, {device: {}}
+                self.uplinks[device] = network
+                bridges[bridge] = {device: {}}
         database = empty_database(vswitch)
         database.transact(_configuration(self._settings(chassis), bridges))
         self.switch = Switch(Local(database))
@@ -66,7 +67,8 @@ class TwinHost:
         activity = self._controller.activity_count
         self._controller.tick(now)
         self.switch.tick(now)
-        effects, has_output = self.switch.take(), self.switch.has_output
+        effects = self.switch.take()
+        has_output = self.switch.has_output
         self.switch.has_output = False
         packets = []
         for effect in effects:

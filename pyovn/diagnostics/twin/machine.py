@@ -45,7 +45,8 @@ class Machine:
         self._transmit(ethernet.build(ethernet.parse(frame)._replace(vlan=vlan)) if vlan else frame)
 
     def receive(self, frame: bytes) -> None:
-        header, own = ethernet.parse(frame), self.identity
+        header = ethernet.parse(frame)
+        own = self.identity
         if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (header.dst >> MULTICAST_BIT & 1 or own.has_mac(header.dst)):
             return
         message = neighbor_in(frame)

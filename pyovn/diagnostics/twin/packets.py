@@ -12,7 +12,9 @@ from pyovn.packet.malformed import Malformed
 MARK = b"\xfe\x0cpyovn twin"
 """Each packet of the connection has these bytes, also inside a tunnel. They have the form of an experimental TCP option."""
 _SOLICITATION, _ADVERTISEMENT = NEIGHBOR6
-_SOLICITED_NODE, _IPV6_MULTICAST_MAC, _LOW_BITS = 0xFF02 << 112 | 0x1FF << 24, 0x3333_FF00_0000, 0xFF_FFFF
+_SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
+_IPV6_MULTICAST_MAC = 0x3333_FF00_0000
+_LOW_BITS = 0xFF_FFFF
 _SEQUENCE_NUMBERS = ((1000, 0, tcp.SYN), (5000, 1001, tcp.SYN | tcp.ACK), (1001, 5001, tcp.ACK), (5001, 1001, tcp.ACK))
 """The sequence number, acknowledgment and flags of each step of a TCP connection."""
 
@@ -35,13 +37,16 @@ class Packet(NamedTuple):
     def frame(self, source_mac: int, destination_mac: int) -> bytes:
         if self.is_ipv6:
             protocol = ICMPV6 if self.protocol == ICMP else self.protocol
-            kind, data = ETH_IPV6, ipv6.build(ipv6.Ipv6(self.source, self.destination, protocol, self._payload()))
+            kind = ETH_IPV6
+            data = ipv6.build(ipv6.Ipv6(self.source, self.destination, protocol, self._payload()))
         else:
-            kind, data = ETH_IPV4, ipv4.build(ipv4.Ipv4(self.source, self.destination, self.protocol, self._payload()))
+            kind = ETH_IPV4
+            data = ipv4.build(ipv4.Ipv4(self.source, self.destination, self.protocol, self._payload()))
         return ethernet.build(ethernet.Ethernet(destination_mac, source_mac, kind, data))
 
     def _payload(self) -> bytes:
-        ports, addresses = (self.source_port, self.destination_port), (self.source, self.destination)
+        ports = (self.source_port, self.destination_port)
+        addresses = (self.source, self.destination)
         if self.protocol == TCP:
             return tcp.build(tcp.Tcp(*ports, *_SEQUENCE_NUMBERS[self.step], window=0xFFFF, options=MARK), *addresses)
         if self.protocol == UDP:
@@ -86,16 +91,19 @@ class Neighbor(NamedTuple):
 
     def frame(self, destination_mac: int = ethernet.BROADCAST) -> bytes:
         flow = empty_flow()
-        flow[slot.ETH_SRC], flow[slot.ETH_DST] = self.mac, destination_mac
+        flow[slot.ETH_SRC] = self.mac
+        flow[slot.ETH_DST] = destination_mac
         if not self.is_ipv6:
-            flow[slot.ETH_TYPE], flow[slot.NW_PROTO] = ETH_ARP, arp.REQUEST if self.is_request else arp.REPLY
+            flow[slot.ETH_TYPE] = ETH_ARP
+            flow[slot.NW_PROTO] = arp.REQUEST if self.is_request else arp.REPLY
             flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.NW_DST] = self.mac, self.ip, self.other_ip
             flow[slot.ARP_THA] = 0 if self.is_request else destination_mac
             return compose(flow)
         flow[slot.ETH_TYPE], flow[slot.NW_PROTO], flow[slot.NW_TTL], flow[slot.IPV6_SRC] = ETH_IPV6, ICMPV6, 255, self.ip
         if self.is_request:
             group = self.other_ip & _LOW_BITS
-            flow[slot.ETH_DST], flow[slot.IPV6_DST] = _IPV6_MULTICAST_MAC | group, _SOLICITED_NODE | group
+            flow[slot.ETH_DST] = _IPV6_MULTICAST_MAC | group
+            flow[slot.IPV6_DST] = _SOLICITED_NODE | group
             flow[slot.TP_SRC], flow[slot.ND_TARGET], flow[slot.ARP_SHA] = _SOLICITATION, self.other_ip, self.mac
         else:
             flow[slot.TP_SRC], flow[slot.ND_TARGET], flow[slot.ARP_THA] = _ADVERTISEMENT, self.ip, self.mac

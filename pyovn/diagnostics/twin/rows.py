@@ -110,7 +110,8 @@ def _copy_flows(copy: _Copy, datapath: str, gone: set[str]) -> list[sb.LogicalFl
         return copy.take(sb.LogicalFlow, "logical_datapath", _references([datapath]))
     (flows,) = copy.fetch(sb.LogicalFlow, [["logical_datapath", "==", ["uuid", datapath]]], ("_uuid", "match", "actions", "external_ids"))
     # A port's flows have the stage hint of the one that sends its frames to it. Those without a hint match its MAC address.
-    hints, macs = set[str](), set[str]()
+    hints = set[str]()
+    macs = set[str]()
     for flow in flows:
         if (output := _OUTPUT.fullmatch(flow.actions)) and output[1] in gone:
             hints.add(FlowIds.stage_hint(flow.external_ids))

@@ -20,7 +20,8 @@ from pyovn.vswitch.effects import Datagram, Transmit, Udp
 
 MAX_TURNS = 5_000
 """The limit of a twin's work for one packet, which ends a forwarding loop."""
-_VXLAN_FLAGS, _VXLAN_PORT = 0x08 << 56, 4789
+_VXLAN_FLAGS = 0x08 << 56
+_VXLAN_PORT = 4789
 Receive = Callable[[bytes], None]
 
 
@@ -47,7 +48,8 @@ class Site:
     """All hosts of a southbound database, and these machines."""
 
     def __init__(self, southbound: Database, identities: Sequence[Identity], joined: Mapping[str, str]) -> None:
-        self.now, self._joined = 0.0, joined
+        self.now = 0.0
+        self._joined = joined
         self.path: list[str] = []
         """The hosts and physical networks that packets with the `MARK` have passed."""
         self._turns = 0
@@ -94,7 +96,8 @@ class Site:
         elif identity.attachment.host not in self._hosts:
             machine = Machine(identity, self._plug_into_vtep(self._ports[identity.attachment.port], receive))
         else:
-            host, device = self._hosts[identity.attachment.host], self._devices[identity.attachment.port]
+            host = self._hosts[identity.attachment.host]
+            device = self._devices[identity.attachment.port]
             self._cables.setdefault((host, device), []).append(receive)
             machine = Machine(identity, partial(self._send_to_host, host, device))
         return machine
@@ -161,7 +164,8 @@ class Site:
 
     def run(self, seconds: float, is_done: Callable[[], bool]) -> None:
         """Run for some time, or until nothing is in flight and `is_done` holds. Raises `NoTwin`."""
-        end, self._turns = self.now + seconds, 0
+        end = self.now + seconds
+        self._turns = 0
         while True:
             if self._turn():
                 continue

@@ -114,7 +114,8 @@ def tunnel_fault(zone: ZoneRows, remote: sb.PortBinding, home: Home) -> str:
         return f"it is bound to the chassis {chassis.name}, which is not {there}"
     if home.chassis is not None and home.chassis is not own:
         return f"it is bound to {own.hostname or own.name}, but to {home.chassis.hostname or home.chassis.name} {there}"
-    used, real = _endpoints(zone, chassis), _endpoints(home.zone, own)
+    used = _endpoints(zone, chassis)
+    real = _endpoints(home.zone, own)
     if not used <= real:
         return f"its host has the tunnel endpoint {some_of(sorted(used))}, but {some_of(sorted(real))} {there}"
     return ""

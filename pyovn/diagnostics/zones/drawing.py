@@ -30,7 +30,8 @@ class Drawing:
         self.problems = ordered(self._problems(newer_release))
 
     def _rows(self) -> Iterator[Table]:
-        joined, shared = self._joined, {zone: shared_switches(zone) for zone in self._joined.zones}
+        joined = self._joined
+        shared = {zone: shared_switches(zone) for zone in self._joined.zones}
         remote = (each.new for each in joined.southbound if isinstance(each.new, sb.PortBinding) and each.new.type == "remote")
         repeated = {row.logical_port for row in remote if HOME in row.options or row.logical_port != unmarked(row.logical_port)}
         rows = [each.new for each in joined.northbound if each.new]

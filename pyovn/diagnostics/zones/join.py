@@ -37,7 +37,9 @@ class Joined:
     """The rows of some zones, as one network. A VM whose name another zone uses too is called NAME.ZONE."""
 
     def __init__(self, zones: Sequence[ZoneRows], *, on_hosts: bool) -> None:
-        self.zones, self._on_hosts, self._homes = zones, on_hosts, Homes(zones)
+        self.zones = zones
+        self._on_hosts = on_hosts
+        self._homes = Homes(zones)
         self.renamings = {zone: Renaming() for zone in zones}
         self._dropped: set[tuple[ZoneRows, str]] = set()
         """The rows that are left out because another zone has an equal or better one."""
@@ -124,7 +126,8 @@ class Joined:
         rows = [(zone, row) for zone in self.zones for row in zone.table(sb.Chassis).values()]
         kept: dict[str, str] = {}
         for zone, row in sorted(rows, key=lambda each: ChassisConfig.is_remote(each[1].other_config)):
-            uuids, parts = self.renamings[zone].uuids, list[str](row.encaps)
+            uuids = self.renamings[zone].uuids
+            parts = list[str](row.encaps)
             if row.name in kept and ChassisConfig.is_remote(row.other_config):
                 uuids[row.uuid] = kept[row.name]
                 self._dropped |= {(zone, str(row.uuid)), *((zone, uuid) for uuid in parts)}
@@ -133,7 +136,8 @@ class Joined:
     def _number_datapaths(self) -> None:
         """Port groups and learned MAC addresses refer to datapaths by key. Choose the next free one, so that small keys stay small."""
         taken = {row.tunnel_key for zone in self.zones for row in zone.table(sb.DatapathBinding).values()}
-        used, searches = set[int](), dict[int, Iterator[int]]()
+        used = set[int]()
+        searches = dict[int, Iterator[int]]()
         for zone in self.zones:
             keys = self._keys[zone] = {}
             for key in sorted(row.tunnel_key for row in zone.table(sb.DatapathBinding).values()):
@@ -173,7 +177,8 @@ class Joined:
         return row
 
     def _continuation(self, zone: ZoneRows, remote: sb.PortBinding) -> dict[str, str]:
-        home, name = self._homes.of(zone, remote), remote.logical_port
+        home = self._homes.of(zone, remote)
+        name = remote.logical_port
         if remote.datapath not in zone.switches:
             return {GAP: f"the path continues at {name}, and pyovn does not follow a transit router into another zone"}
         if home is None:

@@ -140,7 +140,8 @@ def _labels(tables: Tables, ports: Iterable[Mapping[str, Any]]) -> Iterator[str]
 
 
 def _words(row: Mapping[str, Any]) -> Iterator[str]:
-    name, ids = row.get("name", ""), row.get("external_ids", {})
+    name = row.get("name", "")
+    ids = row.get("external_ids", {})
     yield from (name, *aliases(name, ids), *machine_names(name, ids, row.get("options", {})))
     for column in (*_SETS, "external_ip"):
         for word in " ".join(_texts(row.get(column))).split():

@@ -52,7 +52,10 @@ class ZoneRows:
     ) -> None:
         """Without `has_hosts`, the southbound rows were compiled in this process. A test copy has no `provenance`."""
         self.provenance = provenance
-        self.name, self.northbound, self.southbound, self.has_hosts = name, northbound, southbound, has_hosts
+        self.name = name
+        self.northbound = northbound
+        self.southbound = southbound
+        self.has_hosts = has_hosts
         self._tables: dict[type[Table], dict[str, Any]] = {}
         for row in (*northbound, *southbound):
             self._tables.setdefault(row.table, {})[row.uuid] = row.new

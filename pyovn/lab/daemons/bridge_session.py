@@ -19,7 +19,8 @@ class BridgeSession:
     """Implements `SwitchSession`. It is also an event loop task, which opens the session as soon as the bridge exists."""
 
     def __init__(self, loop: LabLoop, vswitchd: Vswitchd) -> None:
-        self._loop, self._vswitchd = loop, vswitchd
+        self._loop = loop
+        self._vswitchd = vswitchd
         self._near = LocalChannel()
         self._near.close()
         self._bridge = ""

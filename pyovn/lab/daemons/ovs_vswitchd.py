@@ -45,7 +45,9 @@ class Vswitchd(LabDaemon[Switch]):
 
     def __init__(self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]) -> None:
         super().__init__(host, "ovs-vswitchd", self._set_up)
-        self.devices, self.underlay, self.address = devices, underlay, address
+        self.devices = devices
+        self.underlay = underlay
+        self.address = address
         self.world = devices.world
         self.taps: list[Callable[[str, bytes], None]] = []
         """Callbacks for every frame that ovs-vswitchd sends to a device."""

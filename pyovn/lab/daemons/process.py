@@ -67,7 +67,8 @@ class LabLoop:
     default_port = OVSDB_PORT
 
     def __init__(self, host: Host, log: LogFile) -> None:
-        self.loop, self.tls = self, Identity()
+        self.loop = self
+        self.tls = Identity()
         self.log = log
         self.streams: dict[LabStream, None] = {}
         self.listeners: dict[str | int, LabListener] = {}
@@ -159,7 +160,8 @@ class LabProcess(DaemonProcess):
         super().__init__(name, options, {}, LabLoop(host, log), stored_world(host))
         self.outer_listeners: dict[object, LabListener] = {}
         """The listeners for clients outside the lab, each made when its first client connects."""
-        self.hostname, self.is_alive = host.name, True
+        self.hostname = host.name
+        self.is_alive = True
         self.replicas: list[Replica] = []
         self._host = host
 
@@ -225,8 +227,11 @@ class LabDaemon(Generic[M]):
 
     def __init__(self, host: Host, name: str, setup: Callable[[LabProcess], M], known: Sequence[Option] = (), *words: str) -> None:
         """`words` are the daemon's arguments; `known` declares the options that it accepts."""
-        self.host, self.name, self.words = host, name, list(words)
-        self._setup, self._known = setup, known
+        self.host = host
+        self.name = name
+        self.words = list(words)
+        self._setup = setup
+        self._known = known
         self.make_replica: Callable[..., Replica] = Replica
         """Creates the database replicas of the next process."""
         self.log_path = f"/var/log/{'ovn' if name.startswith('ovn-') else 'openvswitch'}/{name}.log"

@@ -48,7 +48,9 @@ class LabListener:
     def connect(self, near: LabStream, peer: str, certified_name: str = "") -> None:
         """Create the server's end of a client's stream. `peer` is the client's name as the server sees it."""
         far = LabStream(self.owner, near.way, peer)
-        near.peer, far.peer, far.certified_name = far, near, certified_name
+        near.peer = far
+        far.peer = near
+        far.certified_name = certified_name
         self.owner.post(lambda: far.call_if_open(partial(self.accept, far)))
         near.owner.post(lambda: near.call_if_open(near.begin))
 
@@ -57,7 +59,10 @@ class LabStream:
     """One end of a connection; see `ByteStream`. Its buffers have no limit, so no peer is ever slow."""
 
     def __init__(self, owner: Owner, way: Way, name: str, user: StreamUser | None = None) -> None:
-        self.owner, self.way, self.name, self.user = owner, way, name, user
+        self.owner = owner
+        self.way = way
+        self.name = name
+        self.user = user
         self.peer: LabStream | None = None
         self.backlog = self.read_size = 0
         self.certified_name = ""
@@ -132,7 +137,8 @@ class LabStream:
 
     def _deliver(self) -> None:
         assert self.peer is not None
-        world, is_open = self.way.world, self.way.is_open()
+        world = self.way.world
+        is_open = self.way.is_open()
         while is_open and self._in_flight and self._in_flight[0][0] <= world.now:
             self.peer.hear(self._in_flight.popleft()[1])
         self._is_delivering = bool(self._in_flight) and self.peer in self.peer.owner.streams

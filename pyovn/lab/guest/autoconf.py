@@ -21,8 +21,10 @@ MAX_REQUESTS = 3
 INTERVAL_S = 4.0
 METRIC = 1024
 FOR_EVER = 0xFFFFFFFF
-ON_LINK, AUTONOMOUS = 0x80, 0x40
-MANAGED, OTHER = 0x80, 0x40
+ON_LINK = 0x80
+AUTONOMOUS = 0x40
+MANAGED = 0x80
+OTHER = 0x40
 _ROUTER = Struct("!II")
 _PREFIX = Struct("!BBIII16s")
 
@@ -49,7 +51,8 @@ class Autoconf:
 
     def start(self, now: float) -> None:
         """Begin to send router solicitations, when the device comes up."""
-        self.due, self.requests = now, 0
+        self.due = now
+        self.requests = 0
 
     def stop(self) -> None:
         """Stop sending router solicitations, when the device goes down."""

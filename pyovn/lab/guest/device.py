@@ -47,7 +47,8 @@ class Device:
         """The other end of a veth pair."""
         self.vlans: dict[int, Device] = {}
         """The VLAN subinterfaces, by VLAN ID."""
-        self.sent, self.received = Counter(), Counter()
+        self.sent = Counter()
+        self.received = Counter()
         self.world = world
         self.far = far
         self.master: Hear | None = None
@@ -140,7 +141,8 @@ class Device:
     def see(self, frame: bytes, *, outwards: bool) -> None:
         """Count a frame, and pass it to the captures."""
         counter = self.sent if outwards else self.received
-        counter.bytes, counter.packets = counter.bytes + len(frame), counter.packets + 1
+        counter.bytes = counter.bytes + len(frame)
+        counter.packets = counter.packets + 1
         for tap in tuple(self.taps):
             tap(Seen(self.world.now, frame, outwards))
 

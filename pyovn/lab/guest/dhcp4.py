@@ -101,7 +101,8 @@ class Dhcp4Client:
         if self.lease is not None and self.state is State.BOUND:
             return self._renew(self.lease, now)
         if now >= self.started + self.limit_s:
-            self.state, self._due = State.GIVEN_UP, NEVER
+            self.state = State.GIVEN_UP
+            self._due = NEVER
             self.log.append("No DHCPOFFERS received.")
             return []
         self._due = now + INTERVAL_S
@@ -117,14 +118,19 @@ class Dhcp4Client:
         server = IPv4Address(message.address_option(dhcp4.SERVER_ID) or 0)
         if message.message_type == dhcp4.OFFER and self.state is State.SELECTING:
             self.log.append(f"DHCPOFFER of {IPv4Address(message.yiaddr)} from {server}")
-            self.state, self._offer, self._due = State.REQUESTING, message, now + INTERVAL_S
+            self.state = State.REQUESTING
+            self._offer = message
+            self._due = now + INTERVAL_S
             return [self._request(message)]
         if message.message_type == dhcp4.ACK and self.state in (State.REQUESTING, State.BOUND):
             self._bind(message, server, now)
         elif message.message_type == dhcp4.NAK and self.state in (State.REQUESTING, State.BOUND):
             self.log.append(f"DHCPNAK from {server} (xid=0x{self.xid:x})")
-            self.state, self._offer, self.lease = State.SELECTING, None, None
-            self.started, self._due = now, now + INTERVAL_S
+            self.state = State.SELECTING
+            self._offer = None
+            self.lease = None
+            self.started = now
+            self._due = now + INTERVAL_S
         return []
 
     def _bind(self, message: Dhcp4, server: IPv4Address, now: float) -> None:
@@ -133,19 +139,25 @@ class Dhcp4Client:
         mask = IPv4Address(message.address_option(dhcp4.NETMASK) or 0xFFFFFFFF)
         router = message.address_option(dhcp4.ROUTER)
         seconds = message.address_option(dhcp4.LEASE_TIME) or 0
-        names, mtu = message.options.get(NAME_SERVERS, b""), int.from_bytes(message.options.get(MTU, b""), "big")
+        names = message.options.get(NAME_SERVERS, b"")
+        mtu = int.from_bytes(message.options.get(MTU, b""), "big")
         servers = tuple(IPv4Address(names[at : at + 4]) for at in range(0, len(names) - 3, 4))
         interface = IPv4Interface(f"{address}/{mask}")
         gateway = IPv4Address(router) if router else None
         self.lease = Lease(interface, gateway, server, seconds, now + seconds, servers, mtu, message.options)
         self.log.append(f"bound to {address} -- renewal in {seconds // 2} seconds.")
-        self.state, self._due = State.BOUND, now + seconds / 2 if seconds else NEVER
+        self.state = State.BOUND
+        self._due = now + seconds / 2 if seconds else NEVER
 
     def _renew(self, lease: Lease, now: float) -> list[Dhcp4]:
         """Renew the lease, retrying after half the remaining time; when the lease expires, start over."""
         left = lease.until - now
         if left <= 0:
-            self.state, self._offer, self.lease, self.started, self._due = State.SELECTING, None, None, now, now
+            self.state = State.SELECTING
+            self._offer = None
+            self.lease = None
+            self.started = now
+            self._due = now
             return self.tick(now)
         self._due = now + min(max(left / 2, INTERVAL_S), left)
         self.log.append(f"DHCPREQUEST for {lease.interface.ip} on {{device}} to 255.255.255.255 port 67 (xid=0x{self.xid:x})")

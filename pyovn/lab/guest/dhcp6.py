@@ -22,11 +22,15 @@ from pyovn.core.machine import NEVER
 from pyovn.lab.guest.dhcp4 import State
 from pyovn.lab.guest.routing import Lifetime
 
-SERVER_PORT, CLIENT_PORT = 547, 546
+SERVER_PORT = 547
+CLIENT_PORT = 546
 SERVERS = IPv6Address("ff02::1:2")
 """The multicast address of all DHCPv6 servers and relays."""
-OPTION_REQUEST, ELAPSED, NAME_SERVERS = 6, 8, 23
-FIRST_S, MAX_S = 1.0, 120.0
+OPTION_REQUEST = 6
+ELAPSED = 8
+NAME_SERVERS = 23
+FIRST_S = 1.0
+MAX_S = 120.0
 FOR_EVER = 0xFFFFFFFF
 NAMES = {SOLICIT: "Solicit", REQUEST: "Request", ADVERTISE: "Advertise", REPLY: "Reply"}
 
@@ -63,7 +67,8 @@ class Dhcp6Client:
         if now < self._due:
             return []
         if now >= self.started + self.limit_s:
-            self.state, self._due = State.GIVEN_UP, NEVER
+            self.state = State.GIVEN_UP
+            self._due = NEVER
             return []
         kind = SOLICIT if self.state is State.SELECTING else REQUEST
         self.log.append(f"XMT: {NAMES[kind]} on {{device}}, interval {self._interval * 1000:.0f}ms.")
@@ -88,14 +93,16 @@ class Dhcp6Client:
     def _bind(self, options: dict[int, bytes], now: float) -> None:
         granted = dict(parse_options(options.get(IA_NA, b"")[12:]) or ()).get(IA_ADDRESS, b"")
         if len(granted) < 24:
-            self.state, self._due = State.SELECTING, now + self._interval
+            self.state = State.SELECTING
+            self._due = now + self._interval
             return
         preferred, valid = (int.from_bytes(granted[at : at + 4], "big") for at in (16, 20))
         self.address = IPv6Interface((granted[:16], 128))
         self.lifetime = Lifetime(*(NEVER if seconds == FOR_EVER else now + seconds for seconds in (valid, preferred)))
         names = options.get(NAME_SERVERS, b"")
         self.name_servers = tuple(IPv6Address(names[at : at + 16]) for at in range(0, len(names) - 15, 16))
-        self.state, self._due = State.BOUND, NEVER
+        self.state = State.BOUND
+        self._due = NEVER
 
     @property
     def _duid(self) -> bytes:

@@ -13,7 +13,8 @@ HOPS = 255
 """The hop limit of ND messages. A message with a lower hop limit has passed a router and is ignored (RFC 4861, 11.2)."""
 NOBODY = IPv4Address(0)
 UNSPECIFIED = IPv6Address("::")
-ALL_NODES, ALL_ROUTERS = IPv6Address("ff02::1"), IPv6Address("ff02::2")
+ALL_NODES = IPv6Address("ff02::1")
+ALL_ROUTERS = IPv6Address("ff02::2")
 _SOLICITED = int(IPv6Address("ff02::1:ff00:0"))
 
 
@@ -83,7 +84,8 @@ def parse_neighbor(packet: Packet, icmp: Icmp6) -> NeighborMessage | None:
         return NeighborMessage(packet.src, link, target)
     if not link:
         return None
-    answered, overrides = bool(icmp.rest & icmp6.SOLICITED), bool(icmp.rest & icmp6.OVERRIDE)
+    answered = bool(icmp.rest & icmp6.SOLICITED)
+    overrides = bool(icmp.rest & icmp6.OVERRIDE)
     return NeighborMessage(target, link, None, answered, overrides, bool(icmp.rest & icmp6.ROUTER))
 
 

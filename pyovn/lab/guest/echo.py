@@ -87,7 +87,8 @@ class Ping:
             return None
         sequence = len(self.sent) + 1
         self.sent[sequence] = now
-        rest, data = ident << 16 | sequence & 0xFFFF, bytes(n & 0xFF for n in range(self.size))
+        rest = ident << 16 | sequence & 0xFFFF
+        data = bytes(n & 0xFF for n in range(self.size))
         if source.version == 4:
             return Packet(source, self.destination, ICMP, icmp4.build(icmp4.Icmp4(REQUEST[4], 0, rest, data)), self.ttl, whole=self.whole)
         body = icmp6.build(Icmp6(REQUEST[6], 0, rest, data), int(source), int(self.destination))

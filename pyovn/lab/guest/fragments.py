@@ -22,7 +22,8 @@ class Incomplete:
 
     def payload(self) -> bytes | None:
         """The whole payload, if nothing is missing."""
-        at, pieces = 0, []
+        at = 0
+        pieces = []
         while at in self.parts and at != self.length:
             pieces.append(self.parts[at])
             at += len(pieces[-1])

@@ -95,7 +95,8 @@ class Guest(ReleasedGuest):
 
     def open_tcp(self, destination: Address, port: int, *, source: Address | None = None, source_port: int = 0) -> TcpSocket:
         """Open a connection in the background."""
-        now, ends = self.world.now, (source or self._source(destination), destination, port)
+        now = self.world.now
+        ends = (source or self._source(destination), destination, port)
         connection = self.stack.tcp.open(ends, self.stack.path_mtu(destination, now), now, port=source_port)
         self.wake()
         return connection
@@ -187,7 +188,8 @@ class Guest(ReleasedGuest):
     def probe(self, destination: Address, ttl: int, port: int, *, size: int = 32, timeout: float = 5.0) -> Hop:
         """Send one datagram with a limited time to live to a closed port, and wait for the ICMP error."""
         self._source(destination)
-        socket, started = self.stack.udp.open(), self.world.now
+        socket = self.stack.udp.open()
+        started = self.world.now
         self.send_udp(socket, (destination, port), bytes(size), ttl=ttl)
         self.world.run_until(lambda: bool(socket.failures or socket.received), started + timeout)
         self.stack.udp.close(socket)

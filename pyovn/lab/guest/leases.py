@@ -16,7 +16,8 @@ from pyovn.lab.guest.udp import Datagram
 from pyovn.packet import dhcp4, udp
 from pyovn.packet.udp import Udp
 
-NOWHERE, BROADCAST = IPv4Address(0), IPv4Address(0xFFFFFFFF)
+NOWHERE = IPv4Address(0)
+BROADCAST = IPv4Address(0xFFFFFFFF)
 
 
 @dataclass(slots=True)

@@ -86,7 +86,8 @@ class Neighbors:
             return []
         entry.router = entry.router or router
         if answered or entry.mac != mac:
-            entry.due, entry.requests = NEVER, 0
+            entry.due = NEVER
+            entry.requests = 0
             entry.confirmed = now if answered else -NEVER
         entry.mac = mac
         waiting, entry.waiting = entry.waiting, []
@@ -100,7 +101,10 @@ class Neighbors:
                 continue
             if entry.requests == MAX_REQUESTS:
                 lost += entry.waiting
-                entry.mac, entry.due, entry.requests, entry.waiting = None, NEVER, 0, []
+                entry.mac = None
+                entry.due = NEVER
+                entry.requests = 0
+                entry.waiting = []
             else:
                 self._ask(address, entry, now)
         return lost
@@ -116,4 +120,5 @@ class Neighbors:
 
     def _ask(self, address: Address, entry: Neighbor, now: float) -> None:
         self.questions.append(Question(address, entry.mac))
-        entry.requests, entry.due = entry.requests + 1, now + RETRY_S
+        entry.requests = entry.requests + 1
+        entry.due = now + RETRY_S

@@ -12,11 +12,13 @@ from pyovn.packet.malformed import Malformed
 
 Address: TypeAlias = IPv4Address | IPv6Address
 
-ICMP, ICMP6 = ipv4.ICMP, icmp6.PROTOCOL
+ICMP = ipv4.ICMP
+ICMP6 = icmp6.PROTOCOL
 HEADER = {4: 20, 6: 40}
 """Bytes of a header without options, by IP version."""
 SMALLEST_MTU = {4: 576, 6: 1280}
-_MORE, _WHOLE = 0x2000, 0x4000
+_MORE = 0x2000
+_WHOLE = 0x4000
 _FRAGMENT = Struct("!BBHI")
 _SUMMED = (tcp.PROTOCOL, udp.PROTOCOL, ICMP6)
 """Protocols whose checksum covers a pseudo-header."""
@@ -80,7 +82,8 @@ def verify(packet: Packet) -> None:
 
 def _parse4(data: bytes) -> Packet:
     packet = ipv4.parse(data)
-    offset, more = (packet.fragment & 0x1FFF) * 8, bool(packet.fragment & _MORE)
+    offset = (packet.fragment & 0x1FFF) * 8
+    more = bool(packet.fragment & _MORE)
     part = Part(offset, more) if offset or more else None
     ends = IPv4Address(packet.src), IPv4Address(packet.dst)
     return Packet(*ends, packet.proto, packet.payload, packet.ttl, packet.ident, part, bool(packet.fragment & _WHOLE))
@@ -89,9 +92,11 @@ def _parse4(data: bytes) -> Packet:
 def _parse6(data: bytes) -> Packet:
     packet = ipv6.parse(data)
     ends = IPv6Address(packet.src), IPv6Address(packet.dst)
-    at, kind = 0, packet.first
+    at = 0
+    kind = packet.first
     while kind in ipv6.EXTENSIONS and kind != ipv6.FRAGMENT and at < len(packet.extensions):
-        kind, at = packet.extensions[at], at + packet.extensions[at + 1] * 8 + 8
+        kind = packet.extensions[at]
+        at = at + packet.extensions[at + 1] * 8 + 8
     if kind != ipv6.FRAGMENT or at + _FRAGMENT.size > len(packet.extensions):
         return Packet(*ends, packet.proto, packet.payload, packet.hops)
     _, _, place, ident = _FRAGMENT.unpack_from(packet.extensions, at)

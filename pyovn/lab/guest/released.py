@@ -26,7 +26,8 @@ class Dhcp:
     """
 
     def __init__(self, ask: Callable[[], Interface | None], client: Dhcp4Client | None) -> None:
-        self._ask, self._client = ask, client
+        self._ask = ask
+        self._client = client
 
     def __call__(self) -> Interface | None:
         return self._ask()

@@ -40,10 +40,12 @@ class Lookup:
         if self.finished or now < self.due:
             return None
         if self.asked == ATTEMPTS * len(self.servers):
-            self.finished, self.due = True, NEVER
+            self.finished = True
+            self.due = NEVER
             return None
         server = self.servers[self.asked % len(self.servers)]
-        self.asked, self.due = self.asked + 1, now + PATIENCE_S
+        self.asked = self.asked + 1
+        self.due = now + PATIENCE_S
         return server, dns.build(dns.Dns(self.ident, dns.RECURSION_DESIRED, self.name, self.type))
 
     def receive(self, server: Address, payload: bytes) -> None:
@@ -53,8 +55,11 @@ class Lookup:
         except Malformed:
             return
         if (reply.ident, reply.name, reply.type) == (self.ident, self.name.rstrip(".").lower(), self.type):
-            self.reply, self.server, self.size = reply, server, len(payload)
-            self.finished, self.due = True, NEVER
+            self.reply = reply
+            self.server = server
+            self.size = len(payload)
+            self.finished = True
+            self.due = NEVER
 
     def addresses(self) -> list[Address]:
         """The addresses in the reply."""

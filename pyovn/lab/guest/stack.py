@@ -35,7 +35,10 @@ class Stack:
     """A network stack without I/O: `receive` takes frames in, and `take` returns the frames to send."""
 
     def __init__(self, name: str, mac: int) -> None:
-        self.name, self.mac, self.mtu, self.up = name, mac, 1500, False
+        self.name = name
+        self.mac = mac
+        self.mtu = 1500
+        self.up = False
         self.routing = Routing()
         self.neighbors = Neighbors()
         self.autoconf = Autoconf()
@@ -77,7 +80,8 @@ class Stack:
 
     def set_mac(self, mac: int) -> None:
         """Change the MAC address, and the link-local address derived from it."""
-        was_up, old = self.up, link_local(self.mac)
+        was_up = self.up
+        old = link_local(self.mac)
         self.mac = mac
         if was_up and old in self.routing.addresses:
             self.routing.withdraw(old)
@@ -310,7 +314,8 @@ class Stack:
 
     def _answered(self, rest: int, packet: Packet, error: str | None, now: float) -> None:
         """Handle an echo reply, or an ICMP error about an echo request."""
-        ping, sequence = self.pings.get(rest >> 16), rest & 0xFFFF
+        ping = self.pings.get(rest >> 16)
+        sequence = rest & 0xFFFF
         if ping is not None and sequence in ping.sent:
             ping.answered(Answer(sequence, str(packet.src), packet.ttl, now - ping.sent[sequence], error, len(packet.payload)), now)
 

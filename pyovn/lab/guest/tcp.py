@@ -12,7 +12,8 @@ from pyovn.core.machine import NEVER
 from pyovn.lab.guest.packets import Address
 from pyovn.packet.tcp import ACK, FIN, PSH, RST, SYN, Tcp
 
-FIRST_RETRY_S, MIN_RETRY_S = 1.0, 0.2
+FIRST_RETRY_S = 1.0
+MIN_RETRY_S = 0.2
 MAX_TRIES = 6
 WINDOW = 65535
 FIRST_SEGMENTS = 10
@@ -147,7 +148,8 @@ class TcpSocket:
     def abort(self) -> None:
         """Abort the connection with a reset."""
         self._send(RST | ACK, self._next, b"")
-        self.state, self.due = State.CLOSED, NEVER
+        self.state = State.CLOSED
+        self.due = NEVER
 
     def push(self, now: float) -> None:
         """Send as much data as the windows allow."""
@@ -168,10 +170,14 @@ class TcpSocket:
             return
         self.tries += 1
         if self.tries == MAX_TRIES:
-            self.state, self.due = State.LOST, NEVER
+            self.state = State.LOST
+            self.due = NEVER
             return
         self._threshold = max((self._sent - self.acked) / 2, 2 * self.mss)
-        self._allowed, self._next, self._recover, self._timed = float(self.mss), self.acked, NOWHERE, None
+        self._allowed = float(self.mss)
+        self._next = self.acked
+        self._recover = NOWHERE
+        self._timed = None
         self.repeated += 1
         self.push(now)
         self.due = now + self._retransmission_timeout() * 2**self.tries
@@ -179,7 +185,8 @@ class TcpSocket:
     def receive(self, segment: Tcp, now: float) -> None:
         if segment.flags & RST:
             ended = State.REFUSED if self.state is State.SYN_SENT else State.CLOSED if self.peer_done else State.RESET
-            self.state, self.due = ended, NEVER
+            self.state = ended
+            self.due = NEVER
             return
         if segment.flags & SYN:
             self.open(segment)
@@ -192,7 +199,8 @@ class TcpSocket:
                 self._send(ACK, self._next, b"")
         self.push(now)
         if self.done and self.peer_done and self.acked > self._end:
-            self.state, self.due = State.CLOSED, NEVER
+            self.state = State.CLOSED
+            self.due = NEVER
 
     def open(self, segment: Tcp) -> None:
         """Record the peer's initial sequence number and MSS."""
@@ -204,13 +212,16 @@ class TcpSocket:
     def fit(self, mss: int, now: float) -> None:
         """Lower the MSS after a segment exceeded the path MTU, and retransmit."""
         if mss < self.mss:
-            self.mss, self._next = mss, self.acked
+            self.mss = mss
+            self._next = self.acked
             self.push(now)
 
     def fail(self, why: str) -> None:
         """Handle an ICMP unreachable error. It ends a connection attempt, but an established connection keeps retransmitting."""
         if self.state is State.SYN_SENT:
-            self.state, self.due, self.failure = State.UNREACHABLE, NEVER, why
+            self.state = State.UNREACHABLE
+            self.due = NEVER
+            self.failure = why
 
     def _acknowledged(self, segment: Tcp, now: float) -> None:
         ack = near(self.acked, segment.ack)
@@ -222,7 +233,8 @@ class TcpSocket:
             self._duplicates += 1
             if self._duplicates == DUPLICATES and self._recover == NOWHERE:
                 self._threshold = max((self._sent - self.acked) / 2, 2 * self.mss)
-                self._allowed, self._recover = self._threshold, self._sent
+                self._allowed = self._threshold
+                self._recover = self._sent
                 self._repeat()
 
     def _advance(self, ack: int, now: float) -> None:
@@ -239,7 +251,8 @@ class TcpSocket:
         if self._recover == NOWHERE:
             self._allowed += self.mss if self._allowed < self._threshold else self.mss * self.mss / self._allowed
         elif ack >= self._recover:
-            self._allowed, self._recover = self._threshold, NOWHERE
+            self._allowed = self._threshold
+            self._recover = NOWHERE
         else:
             self._repeat()
         self.due = now + self._retransmission_timeout() if ack < self._sent else NEVER
@@ -254,7 +267,8 @@ class TcpSocket:
             end = at + len(payload)
             if end >= self.expected and not self.peer_done:
                 self.received += payload[self.expected - at :]
-                self.expected, self.peer_done = end + last, last
+                self.expected = end + last
+                self.peer_done = last
 
     def _piece(self, at: int) -> bytes:
         return bytes(self._data[at - self._start : at - self._start + self.mss])
@@ -291,7 +305,8 @@ class TcpSocket:
             self._deviation += (abs(self._rtt - rtt) - self._deviation) / 4
             self._rtt += (rtt - self._rtt) / 8
         else:
-            self._rtt, self._deviation = rtt, rtt / 2
+            self._rtt = rtt
+            self._deviation = rtt / 2
 
     def _retransmission_timeout(self) -> float:
         return max(self._rtt + 4 * self._deviation, MIN_RETRY_S) if self._rtt else FIRST_RETRY_S

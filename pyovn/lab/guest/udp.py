@@ -49,7 +49,8 @@ class Sockets:
         if port in self.bound:
             raise OSError("Address already in use")
         while not port:
-            port, self._next = EPHEMERAL[self._next % len(EPHEMERAL)], self._next + 1
+            port = EPHEMERAL[self._next % len(EPHEMERAL)]
+            self._next = self._next + 1
             port = 0 if port in self.bound else port
         socket = self.bound[port] = Socket(port, answer)
         return socket

@@ -13,7 +13,8 @@ from pyovn.packet import arp, ethernet
 from pyovn.packet.address import format_mac
 from pyovn.packet.ethernet import Ethernet
 
-USUAL_COUNT, MAX_COUNT = 4, 65535
+USUAL_COUNT = 4
+MAX_COUNT = 65535
 INTERVAL_S = 1.0
 NOBODY = IPv4Address(0)
 
@@ -29,13 +30,16 @@ def arping(call: Call) -> Outcome:
     source = call.own(options.given["s"], 4) if "s" in options else source
     lines = [f"ARPING {asked} from {source} {guest.name}"]
     count = min(options.whole("c", options.whole("w", USUAL_COUNT)), options.whole("w", 0) or MAX_COUNT)
-    answers, sent, mac = 0, 0, 0
+    answers = 0
+    sent = 0
+    mac = 0
     for _ in range(count):
         began = call.world.now
         reply = _ask(guest, source, asked, mac, arp.REPLY if "A" in options else arp.REQUEST)
         sent += 1
         if reply:
-            answers, mac = answers + 1, 0 if "b" in options else reply
+            answers = answers + 1
+            mac = 0 if "b" in options else reply
             milliseconds = (call.world.now - began) * 1000
             lines.append(f"Unicast reply from {asked} [{format_mac(reply).upper()}]  {milliseconds:.3f}ms")
             if "f" in options or "D" in options:

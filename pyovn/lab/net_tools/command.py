@@ -71,7 +71,8 @@ class Names(NamedTuple):
         known = hosts(texts.get(f"/etc/netns/{namespace}/hosts", texts.get("/etc/hosts", "")), name)
         if name == "localhost":
             known.append(address("::1" if version == 6 else "127.0.0.1"))
-        servers, guests = self.servers(namespace), self.devices.within(namespace)
+        servers = self.servers(namespace)
+        guests = self.devices.within(namespace)
         asked = False
         for kind in (ADDRESSES[version],) if version else (dns.A, dns.AAAA):
             for guest in guests if not known else ():

@@ -24,7 +24,8 @@ def dhclient(call: Call) -> Outcome:
         return Outcome()
     if "6" in options:
         client6 = guest.run_dhcp(guest.start_dhcp6())
-        lines, state = [f"Listening on Socket/{guest.name}", f"Sending on   Socket/{guest.name}", *client6.log], client6.state
+        lines = [f"Listening on Socket/{guest.name}", f"Sending on   Socket/{guest.name}", *client6.log]
+        state = client6.state
     else:
         client = guest.run_dhcp(guest.start_dhcp())
         device = f"LPF/{guest.name}/{guest.mac}"

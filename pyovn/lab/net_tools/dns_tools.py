@@ -21,9 +21,13 @@ NAMES = {number: name for name, number in TYPES.items()}
 def dig(call: Call) -> Outcome:
     """`dig [@SERVER] NAME [TYPE] [+short]`, or `dig -x ADDRESS`."""
     options = parse(call.words, "", "qtx")
-    server, name, kind, flags = "", options.given.get("q", ""), options.given.get("t", "A").upper(), set()
+    server = ""
+    name = options.given.get("q", "")
+    kind = options.given.get("t", "A").upper()
+    flags = set()
     if "x" in options:
-        name, kind = _address(options.given["x"]).reverse_pointer, "PTR"
+        name = _address(options.given["x"]).reverse_pointer
+        kind = "PTR"
     for word in options.operands:
         if word.startswith("@"):
             server = word[1:]
@@ -76,12 +80,14 @@ def _column(text: str, column: int) -> str:
 def host(call: Call) -> Outcome:
     """`host NAME [SERVER]`: the addresses of a name, or the name of an address."""
     options = parse(call.words, "", "t")
-    words, wanted = options.at_most(2), options.given.get("t", "").upper()
+    words = options.at_most(2)
+    wanted = options.given.get("t", "").upper()
     if wanted and wanted not in TYPES:
         raise unsupported(f"the type {wanted}")
     if not words:
         raise ToolError("usage: host NAME [SERVER]")
-    name, server = words[0], words[1] if words[1:] else ""
+    name = words[0]
+    server = words[1] if words[1:] else ""
     pointer = _pointer(name)
     lines: list[str] = []
     for kind in (TYPES[wanted],) if wanted else (dns.PTR,) if pointer else (dns.A, dns.AAAA):
@@ -105,7 +111,8 @@ def nslookup(call: Call) -> Outcome:
     words = parse(call.words, "", "").at_most(2)
     if not words:
         raise ToolError("usage: nslookup NAME [SERVER]")
-    name, server = words[0], words[1] if words[1:] else ""
+    name = words[0]
+    server = words[1] if words[1:] else ""
     pointer = _pointer(name)
     lookups = [_ask(call, pointer or name, kind, server) for kind in ((dns.PTR,) if pointer else (dns.A, dns.AAAA))]
     replies = [lookup.reply for lookup in lookups if lookup.reply]

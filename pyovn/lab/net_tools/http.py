@@ -62,6 +62,7 @@ def answer(files: Files, folder: str, request: bytes) -> bytes | None:
         text = "".join([f"<h1>Directory listing for {path}</h1>\n", *(f"<li>{name}</li>\n" for name in files.inside(wanted))])
     status, body = ("200 OK", text) if text is not None else ("404 File not found", "Error response\n")
     if words[0] not in ("GET", "HEAD"):
-        status, body = "501 Unsupported method", "Error response\n"
+        status = "501 Unsupported method"
+        body = "Error response\n"
     data = body.encode(errors="surrogateescape")
     return f"HTTP/1.0 {status}\r\nContent-Length: {len(data)}\r\n\r\n".encode() + (data if words[0] != "HEAD" else b"")

@@ -27,7 +27,8 @@ def server_arguments(words: list[str]) -> tuple[int, str, str]:
 def python3(call: Call) -> Outcome:
     """Run the server on every device of the namespace. It replaces a server on the same port."""
     port, directory, bind = server_arguments(call.words)
-    files, devices = call.names.files, call.devices
+    files = call.names.files
+    devices = call.devices
     folder = files.path(directory)
     # Treat `::` like no bind address, because Python's server then accepts both IPv4 and IPv6.
     server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda request: http.answer(files, folder, request)))

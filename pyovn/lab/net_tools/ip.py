@@ -75,7 +75,8 @@ class Namespaces:
         command = next((name for name in COMMANDS[kind] if name.startswith(typed)), "")
         if not command:
             raise IpError(f'Command "{typed}" is unknown, try "ip {kind} help".', 255)
-        command, rest = "del" if command == "delete" else command, words[2:]
+        command = "del" if command == "delete" else command
+        rest = words[2:]
         if "stats" in view.flags and kind != "link" and command in SHOW:
             raise unsupported(f"-s for {kind}")
         if kind == "netns" and "all" in view.flags and command not in SHOW:
@@ -85,7 +86,8 @@ class Namespaces:
             names, values = settings(rest, ("dev", "name", "mode", "user"))
             if values.get("mode", "tap") != "tap":
                 raise unsupported(f"mode {values['mode']}")
-            kind, rest = "link", [values.get("dev") or values.get("name") or names[0], "type", "dummy"]
+            kind = "link"
+            rest = [values.get("dev") or values.get("name") or names[0], "type", "dummy"]
         if kind == "netns":
             return self._netns(command, rest, stdin)
         if kind == "address":

@@ -22,7 +22,8 @@ def address(view: View, command: str, words: list[str], loopbacks: dict[str, lis
     """
     if command in (*SHOW, "flush"):
         alone, values = settings(words, ("dev", "scope"), flags=("up",) if command in SHOW else ())
-        name, scope = values.get("dev") or "".join(alone), values.get("scope", "")
+        name = values.get("dev") or "".join(alone)
+        scope = values.get("scope", "")
         if command in SHOW:
             return _show(view, name, loopbacks, scope, only_up="up" in values)
         for guest in view.guests(name):
@@ -143,7 +144,8 @@ def _one_line(record: Record) -> Iterator[str]:
 
 
 def _address(own: Record) -> str:
-    dynamic, made = " dynamic" if "dynamic" in own else "", " mngtmpaddr" if "mngtmpaddr" in own else ""
+    dynamic = " dynamic" if "dynamic" in own else ""
+    made = " mngtmpaddr" if "mngtmpaddr" in own else ""
     label = own.get("label", "")
     return f"{own['family']} {own['local']}/{own['prefixlen']} scope {own['scope']}{dynamic}{made} {label}"
 

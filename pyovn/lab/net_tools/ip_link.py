@@ -63,7 +63,8 @@ def device(guest: Guest) -> Record:
 
 def shown(view: View, records: list[Record]) -> str:
     """The devices as text or JSON."""
-    brief, stats = "brief" in view.flags, "stats" in view.flags
+    brief = "brief" in view.flags
+    stats = "stats" in view.flags
     names = ("link", "ifname", "operstate", "address", "flags")
     short = [{name: each[name] for name in names if name in each} for each in records]
     whole = [{name: value for name, value in each.items() if stats or name != "stats64"} for each in records]

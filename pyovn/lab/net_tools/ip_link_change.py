@@ -10,7 +10,9 @@ from pyovn.lab.guest.linux_bridge import LinuxBridge
 from pyovn.lab.net_tools.ip_view import IpError, View, settings
 from pyovn.lab.shell.arguments import unsupported
 
-MIN_MTU, MAX_MTU, MAX_VLAN = 68, 65535, 4094
+MIN_MTU = 68
+MAX_MTU = 65535
+MAX_VLAN = 4094
 VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
 FLAGS = ("up", "down", "nomaster")
 ALWAYS_ON = ("arp", "multicast")
@@ -62,9 +64,11 @@ def _connect(view: View, made: list[Guest], values: dict[str, str]) -> None:
     match values["type"]:
         case "veth":
             for end, other in (made, made[::-1]):
-                end.peer, end.far = other, other.hear
+                end.peer = other
+                end.far = other.hear
         case "vlan":
-            lower, vlan = view.device(values.get("link", "")), _number(values, "id", MAX_VLAN)
+            lower = view.device(values.get("link", ""))
+            vlan = _number(values, "id", MAX_VLAN)
             lower.vlans[vlan], made[0].far = made[0], partial(lower.send_tagged, vlan)
             made[0].mac = values.get("address", lower.mac)
         case "bridge":
@@ -73,7 +77,8 @@ def _connect(view: View, made: list[Guest], values: dict[str, str]) -> None:
 
 def set_link(view: View, guest: Guest, values: dict[str, str], known: set[str]) -> None:
     """Apply `ip link set` to a device. As in Linux, the move to another namespace happens before the other changes."""
-    name, namespace = values.get("name", guest.name), _namespace(values["netns"], known) if "netns" in values else guest.namespace
+    name = values.get("name", guest.name)
+    namespace = _namespace(values["netns"], known) if "netns" in values else guest.namespace
     if view.devices.find(name, namespace) not in (None, guest):
         raise IpError(EXISTS, 2)
     if namespace != guest.namespace:

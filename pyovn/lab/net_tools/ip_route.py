@@ -118,7 +118,8 @@ def _show(view: View, wanted: str, name: str) -> str:
 
 
 def _record(guest: Guest, route: Route, now: float) -> Record:
-    version, network = route.network.version, route.network
+    version = route.network.version
+    network = route.network
     whole = str(network.network_address) if network.prefixlen == network.max_prefixlen else str(network)
     record: dict[str, Any] = {"dst": "default" if network == EVERYWHERE[version] else whole}
     if route.via is not None:

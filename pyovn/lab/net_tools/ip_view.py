@@ -65,7 +65,8 @@ def settings(
     alone: list[str] = []
     values: dict[str, str] = {}
     rest = list(words)
-    known, single = set(names), set(flags)
+    known = set(names)
+    single = set(flags)
     while rest:
         word = rest.pop(0)
         if word in single:

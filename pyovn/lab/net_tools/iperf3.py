@@ -76,7 +76,8 @@ def _greeting(connection: TcpSocket, port: int) -> list[str]:
 
 def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
     """Run a TCP test and return the report lines. Data flows from the client to the server, or with `-R` from the server to the client."""
-    connection, reverse = _connect(call, options, target), "R" in options
+    connection = _connect(call, options, target)
+    reverse = "R" in options
     amount = _amount(options)
     connection.send(f"send {amount}\n".encode() if reverse else bytes(amount), call.world.now)
     target.guest.wake()
@@ -90,7 +91,8 @@ def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
     connection.withdraw()
     target.guest.close_tcp(connection)
     # The bytes that are still on their way reach the receiver, so the sender's total has them too, and the time that they take.
-    stopped, size = call.world.now, size + connection.unsent
+    stopped = call.world.now
+    size = size + connection.unsent
     call.world.run_until(lambda: connection.over or not connection.unsent, stopped + PATIENCE_S)
     seconds += call.world.now - stopped
     call.world.run_until(lambda: connection.over or connection.peer_done, call.world.now + PATIENCE_S)
@@ -103,31 +105,39 @@ def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
 
 def _watch(call: Call, options: ToolArguments, connection: TcpSocket, lines: list[str]) -> tuple[float, int]:
     """Run the test, and add a report line for each interval. Returns the duration and the amount transferred."""
-    reverse, amount, begin = "R" in options, _amount(options), call.world.now
+    reverse = "R" in options
+    amount = _amount(options)
+    begin = call.world.now
     end = begin + (options.number("t", 10.0) if "n" not in options else 3600.0)
 
     def passed() -> int:
         return len(connection.received) if reverse else amount - connection.unsent
 
-    before, last = 0, begin
+    before = 0
+    last = begin
     while call.world.now < end and passed() < amount and not connection.over:
         mark = min(last + (options.number("i", 1.0) or PATIENCE_S), end)
         call.world.run_until(lambda: passed() >= amount or connection.over, mark)
-        now, size = call.world.now, passed()
+        now = call.world.now
+        size = passed()
         extra = "" if reverse else f" {connection.repeated:4}   {connection.room / 1024:4.0f} KBytes"
         lines.append(f"{line(last - begin, now - begin, size - before)}{extra}")
-        before, last = size, now
+        before = size
+        last = now
     return call.world.now - begin, passed()
 
 
 def _udp(call: Call, options: ToolArguments, target: Target) -> list[str]:
     """A test over UDP, at the rate of `-b`."""
     guest, address = target
-    port, size = options.whole("p", PORT, 65535), options.whole("l", DATAGRAM, 65507)
+    port = options.whole("p", PORT, 65535)
+    size = options.whole("l", DATAGRAM, 65507)
     control = _connect(call, options, target)
-    socket, gap = guest.stack.udp.open(), max(size, 1) * 8 / (_number(options, "b", UDP_RATE) or 1e9)
+    socket = guest.stack.udp.open()
+    gap = max(size, 1) * 8 / (_number(options, "b", UDP_RATE) or 1e9)
     begin = call.world.now
-    end, sent = begin + options.number("t", 10.0), 0
+    end = begin + options.number("t", 10.0)
+    sent = 0
     while call.world.now < end and sent * size < _amount(options):
         guest.send_udp(socket, (address, port), SENT_AT.pack(call.world.now).ljust(size, b"\0"))
         sent += 1

@@ -43,7 +43,9 @@ class Received:
             transit = now - SENT_AT.unpack_from(data)[0]
             self.jitter += (abs(transit - self.transit) - self.jitter) / 16 if self.size else 0.0
             self.transit = transit
-        self.size, self.packets, self.seconds = self.size + len(data), self.packets + 1, now - self.began
+        self.size = self.size + len(data)
+        self.packets = self.packets + 1
+        self.seconds = now - self.began
 
     def text(self) -> bytes:
         """The counters as the server sends them to the client."""
@@ -68,7 +70,8 @@ class Server:
 
     def serve(self, connection: TcpSocket, now: float) -> None:
         """Handle the data received on a TCP connection."""
-        request, words = bytes(connection.received), bytes(connection.received[:40]).split()
+        request = bytes(connection.received)
+        words = bytes(connection.received[:40]).split()
         if not connection.done and request.endswith(b"\n") and words[0] in (b"count", b"send"):
             number = int(words[1])
             connection.send(self.datagrams.pop(number, Received()).text() if words[0] == b"count" else bytes(number), now)
@@ -119,6 +122,7 @@ def _scaled(value: float, step: int) -> str:
     """Format a number with three significant digits and a unit prefix such as K or M."""
     unit = 0
     while value >= step and unit < len(UNITS) - 1:
-        value, unit = value / step, unit + 1
+        value = value / step
+        unit = unit + 1
     digits = 2 if value < 9.995 else 1 if value < 99.95 else 0
     return f"{value:4.{digits}f} {UNITS[unit]}"

@@ -91,7 +91,8 @@ def _listen(call: Call, options: ToolArguments) -> Outcome:
     *names, number = [*options.operands, options.given["p"]] if "p" in options else options.operands or [""]
     if names[1:] or "-" in number:
         raise unsupported("listening on several addresses or ports")
-    port, received = next(iter(_ports(number))), bytearray()
+    port = next(iter(_ports(number)))
+    received = bytearray()
     name = options.given.get("s") or next(iter(names), "::" if "6" in options else "0.0.0.0" if "4" in options else "")
     serve = _serve_udp if "u" in options else _serve_tcp
     for guest in call.devices:

@@ -14,9 +14,11 @@ from pyovn.lab.shell.jobs import Job
 
 USUAL_COUNT = 4
 """The number of requests without `-c`. The real ping would run until it is interrupted."""
-MAX_COUNT, MAX_SIZE = 65535, 65507
+MAX_COUNT = 65535
+MAX_SIZE = 65507
 HEADERS = 28
-FLAGS, VALUED = "46bfnq", "cIiMstwW"
+FLAGS = "46bfnq"
+VALUED = "cIiMstwW"
 
 
 def ping(call: Call) -> Outcome:
@@ -28,7 +30,8 @@ def ping(call: Call) -> Outcome:
     discovery = options.given.get("M", "want")
     if discovery not in ("do", "want", "dont"):
         raise unsupported(f"-M {discovery}")
-    jobs, interval = call.names.jobs, max(options.number("i", 0.0 if "f" in options else 1.0), 0.001)
+    jobs = call.names.jobs
+    interval = max(options.number("i", 0.0 if "f" in options else 1.0), 0.001)
     limit_s = options.number("w", 0) or jobs.limit_s
     usual = min(ceil(limit_s / interval), MAX_COUNT) or (MAX_COUNT if jobs.in_background else USUAL_COUNT)
     run = Ping(
@@ -99,7 +102,8 @@ def milliseconds(seconds: float) -> str:
 
 
 def _statistics(run: Ping, name: str) -> list[str]:
-    sent, received = len(run.sent), run.received
+    sent = len(run.sent)
+    received = run.received
     errors = sum(answer.error is not None for answer in run.answers)
     loss = 100 * (sent - received) / sent if sent else 0
     took = ((run.finished or run.started) - run.started) * 1000

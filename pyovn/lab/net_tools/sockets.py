@@ -12,7 +12,8 @@ from pyovn.lab.shell.arguments import ToolArguments, parse
 
 LONG = {"tcp": "t", "udp": "u", "listening": "l", "all": "a", "numeric": "n", "processes": "p", "no-header": "H"}
 ANYBODY = "0.0.0.0:*"
-SERVER_PID, BACKLOG = 900, 10
+SERVER_PID = 900
+BACKLOG = 10
 
 
 class ListedSocket(NamedTuple):

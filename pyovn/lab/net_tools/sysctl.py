@@ -19,7 +19,9 @@ _AS_IT_IS = re.compile(r"net\.ipv[46]\.conf\.[^.]+\.(?:rp_filter|disable_ipv6|pr
 def sysctl(call: Call) -> Outcome:
     """Set and show the settings of a namespace."""
     options = parse(call.words, "wnapq", "", {"system": "system", "write": "w", "all": "a", "load": "p"})
-    stored, files, words = call.names.devices.settings, call.names.files, options.operands
+    stored = call.names.devices.settings
+    files = call.names.files
+    words = options.operands
     if "p" in options or "system" in options:
         paths = words or [path for path in sorted(files.texts) if path.startswith("/etc/sysctl.")]
         words = [line for path in paths for line in files.read(path).splitlines() if "=" in line and not line.startswith(("#", ";"))]

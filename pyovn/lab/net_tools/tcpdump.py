@@ -60,7 +60,8 @@ def tcpdump(call: Call) -> Outcome:
 
 def _write_along(call: Call, path: str, capture: Capture) -> None:
     """Write every frame to a file as soon as it is captured. The capture ends when the host's file system is full."""
-    files, header = call.names.files, pcap.build(())
+    files = call.names.files
+    header = pcap.build(())
 
     def write(seen: Seen) -> None:
         try:
@@ -99,7 +100,8 @@ def _finish(options: ToolArguments, capture: Capture) -> Outcome:
 
 def _read(call: Call, options: ToolArguments, wanted: Wanted) -> Outcome:
     """Print the frames of a capture file (`-r`)."""
-    files, name = call.names.files, options.given["r"]
+    files = call.names.files
+    name = options.given["r"]
     if files.path(name) not in files.texts:
         raise ToolError(f"{name}: No such file or directory")
     try:

@@ -58,7 +58,8 @@ PROTOCOLS = {
     "icmp": ICMP, "igmp": 2, "tcp": tcp.PROTOCOL, "udp": udp.PROTOCOL, "esp": 50, "ah": 51, "icmp6": ICMP6, "vrrp": 112, "sctp": 132,
 }  # fmt: skip
 ETHER = {"ip": ethernet.TYPE_IPV4, "ip6": ethernet.TYPE_IPV6, "arp": ethernet.TYPE_ARP}
-DIRECTIONS, KINDS = ("src", "dst"), ("host", "net", "port", "portrange", "proto")
+DIRECTIONS = ("src", "dst")
+KINDS = ("host", "net", "port", "portrange", "proto")
 WORD = re.compile(r"\s*(\(|\)|!=|<=|>=|==|&&|\|\||[!<>=&|\[\]:]|[^\s()!<>=&|\[\]]+)")
 VALUES = {
     "tcpflags": 13, "icmptype": 0, "icmpcode": 1, "icmp-echo": 8, "icmp-echoreply": 0, "icmp-unreach": 3, "icmp-timxceed": 11,
@@ -99,7 +100,8 @@ class Parser:
         """Parse conditions joined by `and` and `or`. In pcap filters these operators have equal precedence and apply from left to
         right.
         """
-        first, rest = self._one(), []
+        first = self._one()
+        rest = []
         while (is_or := self._take("or", "||")) or self._take("and", "&&"):
             rest.append((is_or, self._one()))
 
@@ -142,7 +144,8 @@ class Parser:
         protocol = word if word in (*PROTOCOLS, *ETHER, "ether") else ""
         if protocol and not (self.words and self.words[0] in (*DIRECTIONS, *KINDS)):
             return _is(protocol)
-        direction, kind = "", ""
+        direction = ""
+        kind = ""
         word = self._next() if protocol else word
         if word in DIRECTIONS:
             direction, word = word, self._next()
@@ -152,7 +155,8 @@ class Parser:
             kind, word = word, self._next()
         if protocol or direction or kind:
             self.before = protocol, direction, kind or "host"
-        test, expected = self._address(word, *self.before), _is(self.before[0])
+        test = self._address(word, *self.before)
+        expected = _is(self.before[0])
         return lambda seen: expected(seen) and test(seen)
 
     def _address(self, word: str, protocol: str, direction: str, kind: str) -> Test:
@@ -184,13 +188,15 @@ class Parser:
         if protocol not in (*PROTOCOLS, *ETHER, "ether"):
             raise FilterError(f"can't parse filter expression: unknown protocol '{protocol}'")
         self._expect("[")
-        at, size = self._value(), self._value() if self._take(":") else 1
+        at = self._value()
+        size = self._value() if self._take(":") else 1
         self._expect("]")
         mask = self._value() if self._take("&") else -1
         relation = RELATIONS.get(self._next())
         if relation is None:
             raise FilterError("can't parse filter expression: a comparison is expected after ']'")
-        value, expected = self._value(), _is(protocol)
+        value = self._value()
+        expected = _is(protocol)
         versions = (6,) if protocol == "icmp6" else (4,)
 
         def test(seen: Seen) -> bool:

@@ -19,14 +19,17 @@ UNREACHABLE6 = {
     3: "unreachable address {to}",
     4: "unreachable port, {to} {transport} port {port}",
 }  # fmt: skip
-REDIRECT, REDIRECTED = 5, {0: "net", 1: "host", 2: "tos", 3: "tos"}
+REDIRECT = 5
+REDIRECTED = {0: "net", 1: "host", 2: "tos", 3: "tos"}
 EXPIRED = {0: "time exceeded in-transit", 1: "ip reassembly time exceeded"}
 MULTICAST = {130: "multicast listener query ", 131: "multicast listener report", 132: "multicast listener done"}
 
 
 def icmp4_text(data: bytes) -> str:
     """tcpdump's text for an ICMP message."""
-    kind, code, rest = data[0], data[1], int.from_bytes(data[4:8], "big")
+    kind = data[0]
+    code = data[1]
+    rest = int.from_bytes(data[4:8], "big")
     end = f", length {len(data)}"
     if kind in (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY):
         return f"ICMP echo {'request' if kind else 'reply'}, id {rest >> 16}, seq {rest & 0xFFFF}{end}"
@@ -45,7 +48,9 @@ def icmp4_text(data: bytes) -> str:
 
 def icmp6_text(data: bytes) -> str:
     """tcpdump's text for an ICMPv6 message."""
-    kind, code, rest = data[0], data[1], int.from_bytes(data[4:8], "big")
+    kind = data[0]
+    code = data[1]
+    rest = int.from_bytes(data[4:8], "big")
     return f"ICMP6, {_message(kind, code, rest, data[8:])}, length {len(data)}"
 
 

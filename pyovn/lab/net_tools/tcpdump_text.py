@@ -29,7 +29,8 @@ PROTOCOLS = {ICMP: "ICMP", 2: "IGMP", tcp.PROTOCOL: "TCP", udp.PROTOCOL: "UDP", 
 FLAGS = "FSRP.UEW"
 HTTP_PORTS = {80, 8080, 3128}
 PORTS = (tcp.PROTOCOL, udp.PROTOCOL)
-GRE, ESP = 47, 50
+GRE = 47
+ESP = 50
 _WRAP = 1 << 32
 
 Numbers = tuple[int, int]
@@ -42,7 +43,8 @@ class Printer:
     """
 
     def __init__(self, *, link: bool = False, verbose: bool = False) -> None:
-        self.link, self.verbose = link, verbose
+        self.link = link
+        self.verbose = verbose
         self._begun: dict[tuple[object, ...], Numbers] = {}
         """The two initial sequence numbers of each connection. The first belongs to the endpoint with the lower (address, port)."""
 
@@ -138,7 +140,8 @@ class Printer:
         if not segment.flags & ACK:
             return segment.seq, segment.ack
         ends = (int(packet.src), segment.src), (int(packet.dst), segment.dst)
-        key, is_lower = tuple(sorted(ends)), ends[0] < ends[1]
+        key = tuple(sorted(ends))
+        is_lower = ends[0] < ends[1]
         begun = self._begun.get(key)
         if begun is None or segment.flags & SYN:
             first = segment.seq, (segment.ack - 1) % _WRAP
@@ -162,7 +165,8 @@ def _header(packet: Packet, data: bytes) -> str:
     name = PROTOCOLS.get(packet.proto, "unknown")
     if packet.src.version == 6:
         raw = ipv6.parse(data)
-        first, length = raw.first if raw.extensions else packet.proto, len(raw.extensions) + len(raw.payload)
+        first = raw.first if raw.extensions else packet.proto
+        length = len(raw.extensions) + len(raw.payload)
         return f"(hlim {packet.ttl}, next-header {PROTOCOLS.get(first, 'unknown')} ({first}) payload length: {length}) "
     old = ipv4.parse(data)
     flags = "DF" if old.fragment & 0x4000 else "+" if old.fragment & 0x2000 else "none"
@@ -172,8 +176,11 @@ def _header(packet: Packet, data: bytes) -> str:
 
 
 def _arp(data: bytes) -> str:
-    message, end = arp.parse(data), f", length {len(data)}"
-    asked, own, mac = IPv4Address(message.tpa), IPv4Address(message.spa), format_mac(message.sha)
+    message = arp.parse(data)
+    end = f", length {len(data)}"
+    asked = IPv4Address(message.tpa)
+    own = IPv4Address(message.spa)
+    mac = format_mac(message.sha)
     if message.op == arp.REPLY:
         return f"Reply {own} is-at {mac}{end}"
     if message.op != arp.REQUEST:
@@ -183,7 +190,8 @@ def _arp(data: bytes) -> str:
 
 
 def _igmp(data: bytes) -> str:
-    kind, group = data[0], IPv4Address(data[4:8])
+    kind = data[0]
+    group = IPv4Address(data[4:8])
     asked = f" [gaddr {group}]" if int(group) else ""
     if kind == igmp.QUERY:
         return f"igmp query v{3 if len(data) >= 12 else 2 if data[1] else 1}{asked}"

@@ -22,7 +22,10 @@ from pyovn.lab.guest.packets import Packet
 from pyovn.packet import bfd, dhcp4, dns, geneve, udp
 from pyovn.packet.address import format_mac
 
-DNS_PORT, MULTICAST_DNS, VXLAN, BFD = 53, 5353, 4789, 3784
+DNS_PORT = 53
+MULTICAST_DNS = 5353
+VXLAN = 4789
+BFD = 3784
 TYPES = {
     dns.A: "A", dns.PTR: "PTR", dns.AAAA: "AAAA", dns.CNAME: "CNAME", dns.ANY: "ANY", 2: "NS", 6: "SOA", 15: "MX", 16: "TXT", 33: "SRV",
 }  # fmt: skip
@@ -43,7 +46,8 @@ def udp_text(packet: Packet, inner: Inner, *, link: bool) -> str:
     if packet.part is not None:
         return f"UDP, length {int.from_bytes(packet.payload[4:6], 'big') - 8}"
     datagram = udp.parse(packet.payload)
-    ports, data = {datagram.src, datagram.dst}, datagram.payload
+    ports = {datagram.src, datagram.dst}
+    data = datagram.payload
     if ports & {DNS_PORT, MULTICAST_DNS} and len(data) >= 12:
         return _dns(data)
     if ports & {dhcp4.SERVER_PORT, dhcp4.CLIENT_PORT} and len(data) > 240:

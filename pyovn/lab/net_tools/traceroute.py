@@ -14,7 +14,8 @@ from pyovn.lab.shell.arguments import ToolError, parse
 
 UDP_HEADER = 8
 TRACEPATH_PORT = 44444
-HOST_WIDTH, SELF_WIDTH = 52, 32
+HOST_WIDTH = 52
+SELF_WIDTH = 32
 
 
 def traceroute(call: Call) -> Outcome:
@@ -25,9 +26,12 @@ def traceroute(call: Call) -> Outcome:
         raise ToolError('Specify "host" missing argument.', 2)
     name = options.operands[0]
     guest, destination = call.target(name, options)
-    max_ttl, queries, size = options.whole("m", 30, 255), options.whole("q", 3, 10), whole_number("".join(options.operands[1:]), 60)
+    max_ttl = options.whole("m", 30, 255)
+    queries = options.whole("q", 3, 10)
+    size = whole_number("".join(options.operands[1:]), 60)
     lines = [f"traceroute to {name} ({destination}), {max_ttl} hops max, {size} byte packets"]
-    port, data = options.whole("p", FIRST_PORT), max(size - HEADER[destination.version] - UDP_HEADER, 0)
+    port = options.whole("p", FIRST_PORT)
+    data = max(size - HEADER[destination.version] - UDP_HEADER, 0)
     probe = partial(_echo, guest) if "I" in options else guest.probe
     for ttl in range(options.whole("f", 1), max_ttl + 1):
         hops = []
@@ -68,7 +72,9 @@ def tracepath(call: Call) -> Outcome:
     guest, destination = call.target(options.operands[0], options)
     size = options.whole("l", guest.stack.path_mtu(destination, call.world.now))
     lines = [f" 1?: {'[LOCALHOST]':<{SELF_WIDTH}} pmtu {size}"]
-    ttl, max_ttl, port = 1, options.whole("m", 30), options.whole("p", TRACEPATH_PORT)
+    ttl = 1
+    max_ttl = options.whole("m", 30)
+    port = options.whole("p", TRACEPATH_PORT)
     last = None
     while ttl <= max_ttl and not (last and last.reached):
         hop = _probe(guest, destination, ttl, port, size)

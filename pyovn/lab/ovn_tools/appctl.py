@@ -30,7 +30,8 @@ def appctl(run: NodeRun) -> int:
     if not options.operands:
         raise ToolError("at least one non-option argument is required (use --help for help)")
     target = basename(options.last("target", "ovn-controller" if run.name == "ovn-appctl" else "ovs-vswitchd")).partition(".")[0]
-    daemon, (name, *arguments) = _daemon(run.node, target), options.operands
+    daemon = _daemon(run.node, target)
+    name, *arguments = options.operands
     if name not in daemon.process.commands.by_name and name.startswith(OF_PROCESSES):
         raise ToolError(NO_PROCESS, 2, absent=NO_PROCESS)
     try:

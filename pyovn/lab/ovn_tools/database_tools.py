@@ -44,7 +44,8 @@ class _OneDatabase(LabClient):
 
 def ovsdb_client(run: NodeRun) -> int:
     """Run `ovsdb-client`. Monitors and locks continue as background jobs."""
-    options, jobs = parse_options(run.words, OPTIONS), run.node.shell.jobs
+    options = parse_options(run.words, OPTIONS)
+    jobs = run.node.shell.jobs
     if "help" in options:
         run.out.write(usage(OPTIONS))
         return 0
@@ -78,7 +79,8 @@ def ovsdb_client(run: NodeRun) -> int:
 
 def ovsdb_tool(run: NodeRun) -> int:
     """Run `ovsdb-tool` on the node's files."""
-    given, world = parse_options(run.words, tool.OPTIONS), stored(run.node)
+    given = parse_options(run.words, tool.OPTIONS)
+    world = stored(run.node)
     invocation = tool.Invocation(
         world, run.out, "/etc/openvswitch/conf.db", "/usr/share/openvswitch/vswitch.ovsschema", schemas.schema_of_file,
         len(given.all("more")), given.last("cid", ""), given.last("rbac-role", ""), given.last("election-timer", ""),

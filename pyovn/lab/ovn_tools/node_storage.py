@@ -36,7 +36,8 @@ class NodeStorage:
     """Implements `pyovn.ovsdb.storage.log.Storage` on a node's `Files`. The files of running servers are read-only."""
 
     def __init__(self, node: Node) -> None:
-        self._node, self._files = node, node.shell.files
+        self._node = node
+        self._files = node.shell.files
 
     def real_path(self, path: str) -> str:
         return self._files.path(path)

@@ -29,10 +29,13 @@ class BridgeSocket:
     """A socket-like connection to a bridge's `.mgmt` socket, or to its `.snoop` socket, which copies ovn-controller's session."""
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
-        bridge, daemon = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}"), node.vswitchd
+        bridge = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}")
+        daemon = node.vswitchd
         if not daemon.has_bridge(bridge):
             raise CommandError(f"{name} is not a bridge or a socket")
-        self._daemon, self._world, self._opened = daemon, node.world, ExitStack()
+        self._daemon = daemon
+        self._world = node.world
+        self._opened = ExitStack()
         self._received = bytearray()
         self._receive: Callable[[], None] = lambda: None
         self._connection = SnoopConnection() if suffix == "snoop" else Connection.accepted(daemon.switch.versions(bridge))
@@ -53,7 +56,8 @@ class BridgeSocket:
     def recv(self, size: int) -> bytes:
         """Advance simulated time until bytes arrive, and return all of them. Returns b"" after `PATIENCE_S`."""
         self._world.run_until(lambda: bool(self._received), self._world.now + PATIENCE_S)
-        data, self._received = bytes(self._received), bytearray()
+        data = bytes(self._received)
+        self._received = bytearray()
         return data
 
     def keep_open(self, hear: Callable[[], None]) -> ExitStack:
@@ -104,5 +108,6 @@ def ofctl(run: NodeRun) -> int:
     def is_file(name: str) -> bool:
         return shell.files.path(name) in shell.files.texts
 
-    dial, world = partial(BridgeSocket, run.node), run.node.world
+    dial = partial(BridgeSocket, run.node)
+    world = run.node.world
     return program.run(run.words, OfctlWorld(dial, run.read, is_file, run.out.write, run.err.write, lambda: world.now, serve=serve))

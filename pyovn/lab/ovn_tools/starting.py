@@ -69,7 +69,8 @@ def ovn_ctl(run: NodeRun) -> int:
     elif action == "status":
         status = _print_status(run, what, running=bool(run.node.server("unix:ovn_ic_sb_db.sock" if what.startswith("ic") else SOUTHBOUND)))
     else:
-        status, central = 0, _central(run.node)
+        status = 0
+        central = _central(run.node)
         if what.startswith("ic"):
             central.share()
     options = _options(run)
@@ -81,7 +82,8 @@ def ovn_ctl(run: NodeRun) -> int:
 
 def _add_listener(run: NodeRun, database: str, target: str) -> None:
     """Make a database listen at `target`, and keep its other connections."""
-    program, table = f"ovn-{database}ctl", f"{database.upper().replace('-', '_')}_Global"
+    program = f"ovn-{database}ctl"
+    table = f"{database.upper().replace('-', '_')}_Global"
     targets = run.call(program, "--bare", "--columns=target", "list", "Connection").split()
     if not any(f"{each}:".startswith(f"{target}:") for each in targets):
         run.call(program, "--", "--id=@c", "create", "Connection", f'target="{target}"', "--", "add", table, ".", "connections", "@c")
@@ -90,7 +92,8 @@ def _add_listener(run: NodeRun, database: str, target: str) -> None:
 def ovs_ctl(run: NodeRun) -> int:
     """ovs-ctl(8)."""
     _check_options(run)
-    action, name = _operands(run)[0].replace("force-reload-kmod", "restart"), _options(run).get("system-id", "random")
+    action = _operands(run)[0].replace("force-reload-kmod", "restart")
+    name = _options(run).get("system-id", "random")
     if action == "version":
         run.out.write(version_text("ovsdb-server") + version_text("ovs-vswitchd"))
     elif action == "status":
@@ -141,7 +144,8 @@ def _print_status(run: NodeRun, name: str, *, running: bool) -> int:
 
 def _start(run: NodeRun, name: str) -> None:
     """Start a daemon. Starting ovn-northd makes the host a central node, unless both of its databases are on other hosts."""
-    node, options = run.node, _options(run)
+    node = run.node
+    options = _options(run)
     is_remote = all(not options.get(option, "unix:").startswith("unix:") for option in ("ovnnb-db", "ovnsb-db"))
     if name == "ovn-northd" and (node.central or not is_remote):
         northd = _central(node).ovn_northd

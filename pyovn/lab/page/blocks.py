@@ -106,7 +106,8 @@ class _Reader:
         if self.at and self.lines[self.at - 1][1].strip() and not self.lines[self.at - 1][1].rstrip().endswith("::"):
             return False
         for _, following in takewhile(lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]):
-            text, bare = following.strip(), bare_prompt(following.strip())
+            text = following.strip()
+            bare = bare_prompt(following.strip())
             if named_prompt(text, self.known) or (bare and is_command(bare[1], self.known)) or is_sure(text, self.known):
                 return True
             if text and not text.startswith("#"):

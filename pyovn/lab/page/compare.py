@@ -131,7 +131,8 @@ def _explained(missing: tuple[str, ...], added: tuple[str, ...], *, shares_lines
     if {"_uuid", "name"} & (shown ^ printed) or not shares_lines:
         # Whole rows differ, so do not report differences between columns.
         shown = printed = set()
-    old, new = _without_columns(missing, shown - printed), _without_columns(added, printed - shown)
+    old = _without_columns(missing, shown - printed)
+    new = _without_columns(added, printed - shown)
     if added and not missing and not new:
         return Difference(missing, added, f"the lab also prints the columns {', '.join(sorted(printed))}")
     if len(missing) == len(added) == 1 and _has_more_titles(missing[0], added[0]):

@@ -52,7 +52,8 @@ def _decoded(data: bytes) -> str:
         if data.startswith(mark):
             return data[len(mark) :].decode(encoding, "replace")
     sample = data[:4000]
-    even, odd = sample[::2].count(0), sample[1::2].count(0)
+    even = sample[::2].count(0)
+    odd = sample[1::2].count(0)
     if abs(even - odd) > len(sample) // 20:
         return data.decode("utf-16-be" if even > odd else "utf-16-le", "replace")
     for encoding in ("utf-8", *(name.decode() for name in _CHARSET.findall(sample))):

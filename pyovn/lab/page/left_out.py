@@ -22,7 +22,9 @@ class LeftOut(NamedTuple):
 
 def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[str]) -> LeftOut:
     """Find the skipped lines. In a block that is run, only a line before the first step can be skipped."""
-    played, read, idle = {step.line for step in steps}, set[int](), []
+    played = {step.line for step in steps}
+    read = set[int]()
+    idle = []
     for block in blocks:
         numbers = [number for number, _ in block.lines]
         first = min(played.intersection(numbers), default=None)

@@ -54,10 +54,13 @@ def read_page(data: bytes) -> Page:
     lacks.
     """
     lines = page_lines(decode(data))
-    text, known = "\n".join(line for _, line in lines), known_programs() | defined_functions(line for _, line in lines)
-    blocks, own = find_blocks(lines, known), described(text)
+    text = "\n".join(line for _, line in lines)
+    known = known_programs() | defined_functions(line for _, line in lines)
+    blocks = find_blocks(lines, known)
+    own = described(text)
     hosts = names(own or DEFAULT)
-    console, steps = read_steps([block for block in blocks if block.language == OWN], known, hosts), read_steps(blocks, known)
+    console = read_steps([block for block in blocks if block.language == OWN], known, hosts)
+    steps = read_steps(blocks, known)
     if own is None and not _is_for_the_lab(text, console, steps):
         return Page(text, steps, None, left_out(lines, blocks, steps, known))
     if own is None:

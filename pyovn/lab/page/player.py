@@ -106,7 +106,8 @@ class Player:
         except Exception as error:  # Catch everything, so that a bug in the lab fails only this command.
             outcome = Outcome(err=f"the lab failed: {type(error).__name__}: {error} ({place_of(error)})\n", status=1)
         self._learn(step.expected, outcome.out)
-        joined, self._joined_now = tuple(self._joined_now), []
+        joined = tuple(self._joined_now)
+        self._joined_now = []
         return replace(self._judge(replace(step, command=command), host, outcome), joined=joined)
 
     # Setup that the page assumes

@@ -14,7 +14,10 @@ from pyovn.lab.page.player import Played, Verdict
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\u202a-\u202e\u2066-\u2069]")
 MAX_SHOWN = 12
 """The maximum number of lines shown for a difference."""
-RED, YELLOW, BOLD, PLAIN = "\x1b[31m", "\x1b[33m", "\x1b[1m", "\x1b[0m"
+RED = "\x1b[31m"
+YELLOW = "\x1b[33m"
+BOLD = "\x1b[1m"
+PLAIN = "\x1b[0m"
 
 
 @dataclass(slots=True)

@@ -138,7 +138,8 @@ class _Reader:
                 break
             return text, end
         while command.endswith("\\") and at < len(self.block.lines):
-            command, at = f"{command}\n{self.block.lines[at][1]}", at + 1
+            command = f"{command}\n{self.block.lines[at][1]}"
+            at = at + 1
         return command, at
 
 

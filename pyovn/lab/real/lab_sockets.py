@@ -33,8 +33,10 @@ log = logging.getLogger(__name__)
 
 LOOPBACK = "127.0.0.1"
 HOST_SOCKET = "db.sock"
-NORTHBOUND, SOUTHBOUND = "ovnnb_db.sock", "ovnsb_db.sock"
-IC_NORTHBOUND, IC_SOUTHBOUND = "ovn_ic_nb_db.sock", "ovn_ic_sb_db.sock"
+NORTHBOUND = "ovnnb_db.sock"
+SOUTHBOUND = "ovnsb_db.sock"
+IC_NORTHBOUND = "ovn_ic_nb_db.sock"
+IC_SOUTHBOUND = "ovn_ic_sb_db.sock"
 MISLEADING = ("OVN_NB_DAEMON", "OVN_SB_DAEMON", "OVN_IC_NB_DB", "OVN_IC_SB_DB")
 """Variables with which the user's shell may direct the commands to a real cloud."""
 STOPPING_S = 60.0

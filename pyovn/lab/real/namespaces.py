@@ -67,7 +67,8 @@ def _text(file: IO[bytes]) -> str:
 
 def run_watched(command: Sequence[str], env: Mapping[str, str]) -> int:
     """Run a program on this process's terminal, and return its exit status. Ctrl-C interrupts only that program."""
-    before, was_foreground = signal.signal(signal.SIGINT, lambda number, frame: None), _is_foreground()
+    before = signal.signal(signal.SIGINT, lambda number, frame: None)
+    was_foreground = _is_foreground()
     try:
         return subprocess.call(command, env=env, stdin=None if sys.stdin.isatty() else subprocess.DEVNULL)
     finally:
@@ -126,7 +127,8 @@ class GuestContainer(Kept):
     """A container without a network, in which only a shell runs."""
 
     def __init__(self, name: str, image: str) -> None:
-        self._engine, self._name = container_engine(), f"pyovn-{os.getpid()}-{name}"
+        self._engine = container_engine()
+        self._name = f"pyovn-{os.getpid()}-{name}"
         options = ["--rm", "-i", "--network=none", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW", f"--name={self._name}", "--entrypoint=sh"]
         super().__init__([self._engine, "run", *options, image, "-c", STAY], f"{self._engine} could not start {image}")
         self.pid = int(Launched([self._engine, "inspect", "--format={{.State.Pid}}", self._name]).outcome().out)

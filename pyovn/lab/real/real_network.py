@@ -134,7 +134,8 @@ class RealNetwork(Cloud):
             self._wire(host, device, bridge, ETHERNET_MTU)
 
     def _wire(self, host: str, device: str, bridge: str, mtu: int) -> None:
-        far, near = f"wire{next(self._numbers)}", f"name {quote(device)} mtu {mtu} netns {self._hosts[host].pid}"
+        far = f"wire{next(self._numbers)}"
+        near = f"name {quote(device)} mtu {mtu} netns {self._hosts[host].pid}"
         self._wiring(f"ip link add {far} mtu {mtu} master {bridge} up type veth peer {near}")
         self._wires.setdefault(host, []).append(far)
         self.must(host, f"ip link set dev {quote(device)} up")

@@ -59,7 +59,8 @@ class RealShell:
         self._copy_files()
         directory = COPY + self.shell.files.here if host is self.host else "/run"
         launched = Launched(host.inside("env", "-C", directory, *within, *command), {**self._environment, **remotes}, stdin)
-        line, jobs = " ".join([name, *words]), self.shell.jobs
+        line = " ".join([name, *words])
+        jobs = self.shell.jobs
         is_server = jobs.in_background or bool(jobs.limit_s or _SERVER.match(line))
         if _ends(launched, STARTING_S if is_server else PATIENCE_S):
             outcome = launched.outcome()

@@ -61,7 +61,8 @@ def calculate(text: str, variables: dict[str, str]) -> int:
 
 def _value(text: str, variables: Mapping[str, str]) -> int:
     words: list[str] = []
-    at, text = 0, text.strip()
+    at = 0
+    text = text.strip()
     while at < len(text):
         match = _TOKEN.match(text, at)
         if match is None:

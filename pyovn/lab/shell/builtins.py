@@ -39,7 +39,8 @@ def let(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 def shift(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """`shift [N]`: drop the first positional parameters."""
-    count, arguments = _number(words, "1"), shell.expansion.arguments
+    count = _number(words, "1")
+    arguments = shell.expansion.arguments
     shell.set_arguments(arguments[count:] if count <= len(arguments) else arguments)
     return int(count > len(arguments))
 
@@ -181,8 +182,10 @@ def time(shell: Interpreter, words: list[str], streams: Streams) -> int:
 def xargs(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """xargs(1): run a program with the words of the input. The runs are sequential, even with `-P`."""
     options = leading(words, "0r", "dILnP", {"no-run-if-empty": "r", "null": "0"})
-    program, mark = options.operands or ["echo"], options.given.get("I")
-    status, inner = 0, replace(streams, stdin=[])
+    program = options.operands or ["echo"]
+    mark = options.given.get("I")
+    status = 0
+    inner = replace(streams, stdin=[])
     for part in _portions("".join(streams.stdin), options) or ([] if "r" in options or mark else [[]]):
         command = [word.replace(mark, " ".join(part)) for word in program] if mark else [*program, *part]
         status = (shell.invoke(command, inner) and 123) or status
@@ -211,7 +214,8 @@ def finder(form: str) -> Builtin:
     """Create the builtin `which`, `type` or `hash`. `form` is the output format for each program that exists."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
-        known, wanted = {*shell.programs, *BUILTINS, *shell.functions}, leading(words, "" if form else "r").operands
+        known = {*shell.programs, *BUILTINS, *shell.functions}
+        wanted = leading(words, "" if form else "r").operands
         streams.out += [form.format(word) for word in wanted if word in known]
         return int(any(word not in known for word in wanted))
 

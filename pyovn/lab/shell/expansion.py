@@ -87,7 +87,8 @@ class Expansion:
 
     def assign(self, target: str, typed: str) -> None:
         """`NAME=WORD`, `NAME+=WORD`, `NAME[KEY]=WORD` or `NAME=(WORD…)`."""
-        name, adds = self._variable(target.removesuffix("+")), target.endswith("+")
+        name = self._variable(target.removesuffix("+"))
+        adds = target.endswith("+")
         if not typed.startswith("("):
             self.variables[name] = _limited([self.variables.get(name, "") if adds else "", self.text(typed)])
             return
@@ -173,7 +174,8 @@ class Expansion:
         while at < len(text):
             plain = _PLAIN_WITHIN_QUOTES.match(text, at)
             if plain:
-                value, end = plain[0], plain.end()
+                value = plain[0]
+                end = plain.end()
             elif text[at] == "\\":
                 end = at + 2
                 value = text[at:end].removeprefix("\\").removeprefix("\n") if text[at + 1 : end] in '$`"\\\n' else text[at:end]
@@ -216,7 +218,8 @@ class Expansion:
         match = _BRACED.fullmatch(inner)
         if match is None or (match["size"] and match["rest"]):
             raise ValueError(f"${{{inner}}}: bad substitution")
-        name, rest = self._variable(match["name"]), match["rest"]
+        name = self._variable(match["name"])
+        rest = match["rest"]
         value = self.variables.get(name)
         if instead := _INSTEAD.fullmatch(rest):
             return self._instead(name, instead[2], instead[3], given=bool(value) if instead[1] else value is not None)
@@ -310,7 +313,8 @@ def _between(word: str) -> Iterator[tuple[int, int]]:
 def _choices(match: re.Match[str]) -> list[str]:
     if match[1] is not None:
         return match[1].split(",")
-    first, last = int(match[2]), int(match[3])
+    first = int(match[2])
+    last = int(match[3])
     if abs(last - first) > MAX_WORDS:
         raise TooMuch(f"{match[0]} stands for more than {MAX_WORDS} words")
     width = max((len(end) for end in (match[2], match[3]) if re.match(r"-?0\d", end)), default=0)

@@ -101,7 +101,10 @@ class Interpreter:
     def _collect(self, work: Callable[[Streams], int], namespace: str, stdin: str) -> Outcome:
         streams = Streams(namespace, stdin.splitlines(keepends=True))
         if not self._running:
-            self._commands, self._printed, self._absent, self._answered = 0, 0, "", None
+            self._commands = 0
+            self._printed = 0
+            self._absent = ""
+            self._answered = None
         self._running += 1
         try:
             status = work(streams)
@@ -173,7 +176,8 @@ class Interpreter:
     def _pipeline(self, node: Pipeline, streams: Streams) -> int:
         if node.negated:
             return int(not self._tested(Pipeline(node.commands) if node.commands[1:] else node.commands[0], streams))
-        status, stdin = 0, streams.stdin
+        status = 0
+        stdin = streams.stdin
         for command in node.commands:
             last = command is node.commands[-1]
             inner = replace(streams, stdin=stdin, out=streams.out if last else [])
@@ -194,7 +198,8 @@ class Interpreter:
     @contextmanager
     def subshell(self) -> Iterator[None]:
         """Run a block as a subshell: its changes to variables, functions, options, traps and the current directory are discarded."""
-        expansion, variables = self.expansion, dict(self.variables)
+        expansion = self.expansion
+        variables = dict(self.variables)
         sets = set(self.exported), set(self.variables.readonly), set(expansion.options)
         outer = dict(self.functions), self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments
         self.at_exit, self.frames = "", [dict(frame) for frame in self.frames]
@@ -259,7 +264,8 @@ class Interpreter:
             try:
                 status = self.execute(node.body, streams)
             except Left as left:
-                left.loops, status = left.loops - 1, 0
+                left.loops = left.loops - 1
+                status = 0
                 if left.command not in ("break", "continue") or left.loops:
                     raise
                 if left.command == "break":
@@ -298,7 +304,9 @@ class Interpreter:
         """Expand the words of a command. Returns the arguments, and the arrays that the command declares. Assignments and the operands
         of `[[` get no field splitting.
         """
-        expansion, words, arrays = self.expansion, list[str](), {}
+        expansion = self.expansion
+        words = list[str]()
+        arrays = {}
         if typed[:1] == ("[[",):
             return [(expansion.glob if last in ("=", "==", "!=") else expansion.text)(word) for last, word in zip(("", *typed), typed)], {}
         if not typed or typed[0] not in DECLARERS:
@@ -404,8 +412,13 @@ class Interpreter:
             self.variables.clear()
             self.variables.update(inherited)
             self.set_arguments(arguments)
-            self.functions, self.frames, self.variables.readonly, self.expansion.options = {}, [], set(), set(options)
-            self.entered, self._is_tested, self.loops = [], False, 0
+            self.functions = {}
+            self.frames = []
+            self.variables.readonly = set()
+            self.expansion.options = set(options)
+            self.entered = []
+            self._is_tested = False
+            self.loops = 0
             try:
                 return self._run_in_subshell(parse(text), streams)
             finally:

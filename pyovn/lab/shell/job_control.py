@@ -76,7 +76,9 @@ def timeout(shell: Interpreter, words: list[str], streams: Streams) -> int:
     words = leading(_without_signal(words), "", "k").operands
     if len(words) < 2:
         raise ValueError("timeout: expected a duration and a command")
-    before, outer, limit_s = list(shell.jobs.running), shell.jobs.limit_s, interval_s(words[0])
+    before = list(shell.jobs.running)
+    outer = shell.jobs.limit_s
+    limit_s = interval_s(words[0])
     shell.jobs.limit_s, end = limit_s, shell.now() + limit_s
     try:
         status = shell.invoke(words[1:], streams)

@@ -63,11 +63,13 @@ def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """`read`: read a line into variables; the last variable gets the rest of the line. The input is never a terminal, so `-p`, `-s` and
     `-t` have no effect.
     """
-    options, variables = leading(words, "rs", "apt"), shell.variables
+    options = leading(words, "rs", "apt")
+    variables = shell.variables
     line = streams.stdin.pop(0) if streams.stdin else ""
     if "\\" in line and "r" not in options:
         raise unsupported("a backslash in the input without -r")
-    names, text = options.operands, line.removesuffix("\n")
+    names = options.operands
+    text = line.removesuffix("\n")
     fields = variables.split(text.strip(variables.blanks))[::2]
     fields = fields if fields[-1] else fields[:-1]
     if "a" in options:

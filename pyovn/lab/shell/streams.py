@@ -50,7 +50,8 @@ class Redirected:
 
     def connect(self, redirect: Redirect) -> None:
         """Apply a redirection. Raises FileError if the file cannot be read or written."""
-        kind, streams = redirect.kind, self.streams
+        kind = redirect.kind
+        streams = self.streams
         if redirect.number not in ((0,) if kind[0] == "<" else (1, 2)) or (kind == ">&" and re.fullmatch(r"-|[03-9]", redirect.target)):
             raise unsupported("file descriptors other than the standard input, output and error")
         if kind in ("<<", "<<'", "<<<"):

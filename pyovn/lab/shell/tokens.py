@@ -73,7 +73,8 @@ def _read_here(text: str, at: int, waiting: list[Token]) -> int:
         lines: list[str] = []
         while at < len(text):
             end = _end_of_line(text, at)
-            line, at = text[at:end].removesuffix("\r"), end + 1
+            line = text[at:end].removesuffix("\r")
+            at = end + 1
             if token.text == "<<-":
                 line = line.lstrip("\t")
             if line == last:

@@ -92,12 +92,14 @@ class Systemd:
     def _run(self, action: str, unit: str) -> Outcome:
         text = self._unit_file(unit).replace("\\\n", " ")
         if not text:
-            files, lines = list(OPTION_FILES), [UNITS[unit].format(action)]
+            files = list(OPTION_FILES)
+            lines = [UNITS[unit].format(action)]
         elif action == "status":
             return Outcome(status=int(unit not in self._started))
         else:
             keys = ["ExecStop"] * (action != "start") + ["ExecStartPre", "ExecStart", "ExecStartPost"] * (action != "stop")
-            files, lines = _values(text, "EnvironmentFile"), [line for key in keys for line in _values(text, key)]
+            files = _values(text, "EnvironmentFile")
+            lines = [line for key in keys for line in _values(text, key)]
             (self._started.discard if action == "stop" else self._started.add)(unit)
         return self._shell.call(["sh", "-c", "\n".join([*(self._shell.files.texts.get(file, "") for file in files), *lines])])
 

@@ -11,7 +11,8 @@ from pyovn.lab.text_tools.tool import Input
 
 def awk(words: list[str], given: Input) -> tuple[str, int]:
     arguments = parse(words, "", "Fvf")
-    chosen, names = arguments.given, arguments.operands
+    chosen = arguments.given
+    names = arguments.operands
     if not names and "f" not in chosen:
         raise ValueError("usage: awk [-F fs][-v var=value][prog | -f progfile][file ...]")
     rules = Parser(given.read(chosen["f"]) if "f" in chosen else names.pop(0)).rules()

@@ -153,7 +153,8 @@ class Parser:
 
     def _if(self) -> Work:
         self.rest.pop()
-        condition, body = self._condition(), self._statement()
+        condition = self._condition()
+        body = self._statement()
         before = list(self.rest)
         self._skip("\n", ";")
         otherwise = self._statement() if self._accept("else") else None
@@ -170,7 +171,8 @@ class Parser:
 
     def _while(self) -> Work:
         self.rest.pop()
-        condition, body = self._condition(), self._statement()
+        condition = self._condition()
+        body = self._statement()
         return lambda run: run.loop(lambda: truth(condition(run)), lambda: body(run))
 
     def _for(self) -> Work:
@@ -239,21 +241,24 @@ class Parser:
     def _either(self, redirect: bool) -> Expression:
         left = self._both(redirect)
         while self._accept("||"):
-            a, b = left.value, self._both(redirect).value
+            a = left.value
+            b = self._both(redirect).value
             left = Expression(lambda run, a=a, b=b: int(truth(a(run)) or truth(b(run))))  # type: ignore[misc]
         return left
 
     def _both(self, redirect: bool) -> Expression:
         left = self._member(redirect)
         while self._accept("&&"):
-            a, b = left.value, self._member(redirect).value
+            a = left.value
+            b = self._member(redirect).value
             left = Expression(lambda run, a=a, b=b: int(truth(a(run)) and truth(b(run))))  # type: ignore[misc]
         return left
 
     def _member(self, redirect: bool) -> Expression:
         left = self._match(redirect)
         while self._accept("in"):
-            name, key = self.rest.pop()[1], left.value
+            name = self.rest.pop()[1]
+            key = left.value
             left = Expression(lambda run, key=key, name=name: int(text(key(run)) in run.arrays.get(name, {})))  # type: ignore[misc]
         return left
 
@@ -269,7 +274,9 @@ class Parser:
         left = self._joined(redirect)
         signs = [sign for sign in COMPARISONS if not (redirect and sign == ">")]
         if operator := self._accept(*signs):
-            a, b, compare = left.value, self._joined(redirect).value, COMPARISONS[operator]
+            a = left.value
+            b = self._joined(redirect).value
+            compare = COMPARISONS[operator]
             return Expression(lambda run: int(compare(a(run), b(run))))
         return left
 
@@ -277,7 +284,8 @@ class Parser:
         """String concatenation."""
         left = self._sum()
         while self.rest and (self.rest[-1][0] in ("string", "number") or self._next() in ("$", "(", "!", "-") or self._names_value()):
-            a, b = left.value, self._sum().value
+            a = left.value
+            b = self._sum().value
             left = Expression(lambda run, a=a, b=b: text(a(run)) + text(b(run)))  # type: ignore[misc]
         return left
 
@@ -290,7 +298,9 @@ class Parser:
     def _binary(self, signs: tuple[str, ...], inner: Callable[[], Expression]) -> Expression:
         left = inner()
         while operator := self._accept(*signs):
-            a, b, change = left.value, inner().value, OPERATORS[operator]
+            a = left.value
+            b = inner().value
+            change = OPERATORS[operator]
             left = Expression(lambda run, a=a, b=b, change=change: change(a(run), b(run)))  # type: ignore[misc]
         return left
 

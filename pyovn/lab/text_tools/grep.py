@@ -22,7 +22,8 @@ _LONG = {
 def grep(words: list[str], given: Input) -> tuple[str, int]:
     """The lines that match; the status is 1 if there are none."""
     arguments = parse(words, "cvioqnEFGPwxhHla!", "eABCm", _LONG)
-    chosen, others = arguments.given, arguments.operands
+    chosen = arguments.given
+    others = arguments.operands
     patterns = ("\n".join(arguments.every["e"]) if "e" in chosen else others.pop(0) if others else "").split("\n")
     if "F" in chosen:
         patterns = [re.sub(r"([\\.\[*^$+?(){}|])", r"\\\1", pattern) for pattern in patterns]
@@ -42,7 +43,8 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
     for name, text in texts:
         lines += [f"{name}:{line}" if named else line for line in _selected(text.splitlines(), match, chosen)]
     matching = [name for name, text in texts if any((match(line, 0) is None) == ("v" in chosen) for line in text.splitlines())]
-    lines, matches = matching if "l" in chosen else lines, bool(matching)
+    lines = matching if "l" in chosen else lines
+    matches = bool(matching)
     return "" if "q" in chosen else "".join(f"{line}\n" for line in lines), int(not matches)
 
 

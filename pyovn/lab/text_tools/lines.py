@@ -23,7 +23,8 @@ def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int],
     """head(1) and tail(1). `part` selects the lines for a count such as `+3`."""
     words = [re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word for before, word in pairwise(["", *words])]
     chosen, names = options(words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})})
-    typed, parts = chosen.get("c") or chosen.get("n", "10"), list[str]()
+    typed = chosen.get("c") or chosen.get("n", "10")
+    parts = list[str]()
     wanted = part(typed, whole(typed, f"number of {'bytes' if 'c' in chosen else 'lines'}"))
     for name, text in given.texts(names):
         data = text.encode(errors="surrogateescape")
@@ -65,7 +66,8 @@ def _sort_key(text: str, chosen: dict[str, str]) -> tuple[Callable[[str], Any], 
     fields = re.fullmatch(r"([1-9]\d{0,3})([nrbfV]*)(?:,(\d{1,4})([nrbfV]*))?", text)
     if fields is None:
         raise unsupported(f"the key {text}")
-    flags, mark = set(fields[2] + (fields[4] or "") or chosen), chosen.get("t", "")
+    flags = set(fields[2] + (fields[4] or "") or chosen)
+    mark = chosen.get("t", "")
 
     def key(line: str) -> object:
         parts = line.split(mark) if mark else re.findall(r"\s*\S+", line)
@@ -166,7 +168,8 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
     chosen, numbers = options([f"+{word}" if re.fullmatch(r"-\d+", word) else word for word in words], "s", "w")
     match [whole(number.removeprefix("+"), "argument") for number in numbers]:
         case [last]:
-            first, step = 1, 1
+            first = 1
+            step = 1
         case [first, last]:
             step = 1
         case [first, step, last] if step:
@@ -183,7 +186,8 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
 def echo(words: list[str], given: Input) -> tuple[str, int]:
     letters = ""
     while words and re.fullmatch(r"-[neE]+", words[0]):
-        letters, words = letters + words[0], words[1:]
+        letters = letters + words[0]
+        words = words[1:]
     text = " ".join(words)
     return (unescaped(text) if "e" in letters else text) + ("" if "n" in letters else "\n"), 0
 
@@ -192,7 +196,8 @@ def printf(words: list[str], given: Input) -> tuple[str, int]:
     if not words:
         raise ValueError("missing operand")
     words = parse(words, "", "", first=True).operands
-    form, values = unescaped(words[0]), words[1:]
+    form = unescaped(words[0])
+    values = words[1:]
     if other := re.search(r"%(?![-+ 0#]*\d{0,3}(?:\.\d{1,3})?l*[sdiouxXfgecb]).?", form.replace("%%", "")):
         raise unsupported(f"the format {other[0]}")
     form = form.replace("%c", "%.1s")

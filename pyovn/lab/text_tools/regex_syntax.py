@@ -5,7 +5,11 @@ from __future__ import annotations
 import string
 from dataclasses import dataclass
 
-BEGIN, END, WORD_BEGIN, WORD_END, WORD_EDGE = "^", "$", "<", ">", "b"
+BEGIN = "^"
+END = "$"
+WORD_BEGIN = "<"
+WORD_END = ">"
+WORD_EDGE = "b"
 ANY = frozenset({"any"})
 MAX_REPEAT = 1000
 MAX_DEPTH = 50

@@ -36,7 +36,8 @@ def sed(words: list[str], given: Input) -> tuple[str, int]:
     backup = next((word[2:] for word in words if word.startswith("-i")), "")
     words = ["-i" if word.startswith("-i") else word for word in words]
     arguments = parse(words, "nEriu", "ef", {"quiet": "n", "regexp-extended": "E", "expression": "e", "in-place": "i"})
-    chosen, names = arguments.given, arguments.operands
+    chosen = arguments.given
+    names = arguments.operands
     scripts = [*arguments.every.get("e", ()), *map(given.read, arguments.every.get("f", ()))] or [names.pop(0) if names else ""]
     reader = _Reader("\n".join(scripts), bool(chosen.keys() & {"E", "r"}))
     commands = reader.commands()

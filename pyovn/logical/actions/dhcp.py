@@ -190,7 +190,8 @@ class DhcpRelayCheck(Value, frozen=True):
 
 
 def _check_kind(setting: Setting, constants: ConstantSet, noun: str) -> None:
-    kind, name = setting.option.kind, setting.option.name
+    kind = setting.option.kind
+    name = setting.option.name
     if kind in _TEXT_KINDS and not constants.is_string:
         raise LogicalError(f"{noun} option {name} requires string value.")
     if kind not in (*_TEXT_KINDS, "host_id") and constants.is_string:

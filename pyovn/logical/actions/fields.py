@@ -57,7 +57,8 @@ class Exchange(Value, frozen=True):
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
         """Swap the fields by way of the stack."""
-        left, right = subfield_of(self.left), subfield_of(self.right)
+        left = subfield_of(self.left)
+        right = subfield_of(self.right)
         return [openflow.Push(right), openflow.Push(left), openflow.Pop(right), openflow.Pop(left)]
 
 

@@ -130,9 +130,11 @@ def _read_target(reader: Reader, pipeline: Pipeline, table: int) -> tuple[Pipeli
 
 def read_next(reader: Reader) -> Next:
     """Parse `next`, with or without a target."""
-    cursor, place = reader.cursor, reader.place
+    cursor = reader.cursor
+    place = reader.place
     cursor.at += 1
-    pipeline, table = place.pipeline, place.table + 1
+    pipeline = place.pipeline
+    table = place.table + 1
     if cursor.match("("):
         if cursor.kind == "int":
             table = parse_int(cursor)

@@ -58,7 +58,8 @@ class CommitEcmpNextHop(Value, frozen=True):
         """
         eth_type, src, dst = _ip(self.ipv6)
         protocol = _constant("nw_proto", PROTOCOLS[self.protocol])
-        tp_src, tp_dst = f"{self.protocol}_src", f"{self.protocol}_dst"
+        tp_src = f"{self.protocol}_src"
+        tp_dst = f"{self.protocol}_dst"
         forward: tuple[Spec, ...] = (
             _equal("metadata"), _equal("eth_src"), eth_type, _equal(src), _equal(dst), protocol, _equal(tp_src), _equal(tp_dst),
             _flag(ECMP_BIT),
@@ -151,7 +152,8 @@ def read_commit_ecmp(reader: Reader) -> CommitEcmpNextHop:
 
 def parse_endpoint(text: str) -> Endpoint | None:
     """Parse `IP`, `IP:PORT` or `[IP]:PORT`; None if it is invalid."""
-    host, port = text, ""
+    host = text
+    port = ""
     if text.startswith("["):
         host, _, port = text[1:].partition("]")
         port = port.removeprefix(":")
@@ -159,7 +161,8 @@ def parse_endpoint(text: str) -> Endpoint | None:
         host, _, port = text.partition(":")
     if port and whole_number(port, 0x10000) > 0xFFFF:
         return None
-    v4, v6 = parse_ipv4(host), parse_ipv6(host)
+    v4 = parse_ipv4(host)
+    v6 = parse_ipv6(host)
     if v4 is not None:
         return Endpoint(v4, False, int(port or 0))
     return Endpoint(v6, True, int(port or 0)) if v6 is not None else None

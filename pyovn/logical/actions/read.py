@@ -62,7 +62,8 @@ def _read_ct_commit(reader: Reader) -> conntrack.CtCommit:
         return conntrack.CtCommit()
     outer, reader.needs, reader.committing = reader.needs, [], True
     actions = _read_block(reader)
-    reader.needs, reader.committing = outer, False
+    reader.needs = outer
+    reader.committing = False
     return conntrack.CtCommit(actions)
 
 

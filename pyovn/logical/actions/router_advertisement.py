@@ -34,7 +34,8 @@ HOP_LIMIT = 255
 FOREVER = 0xFFFFFFFF
 MAX_NAMES = 254 * 8
 """The maximum length in bytes of the domain names in one DNSSL option, whose 8-bit length field counts units of eight bytes."""
-ON_LINK, AUTONOMOUS = 0x80, 0x40
+ON_LINK = 0x80
+AUTONOMOUS = 0x40
 
 
 class BadOption(Exception):

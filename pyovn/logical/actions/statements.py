@@ -85,7 +85,8 @@ def _load(text: str) -> Statement | None:
     target = None if match is None else _target(match[1])
     if match is None or target is None:
         return None
-    bits, needs = target[0].bits, target[1]
+    bits = target[0].bits
+    needs = target[1]
     field = subfield_of(target[0])
     mask = field.mask & field.field.full
     if match[5]:

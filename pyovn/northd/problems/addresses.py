@@ -64,7 +64,8 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
     side = topology.switch_port(db, rule.port.peer) if rule and rule.port and rule.port.peer else None
     if rule is None or rule.port is None or side is None or not rule.port.enabled:
         return
-    address, owner = rule.external.address, _router(db, rule.port)
+    address = rule.external.address
+    owner = _router(db, rule.port)
     problem = Problem(
         "NAT", f"{rule.kind} {address} {rule.internal.address}", "", nbctl("set", "NAT", ref, "external_ip=" + Blank("IP")), ref
     )

@@ -28,7 +28,8 @@ TABLE = "Load_Balancer"
 
 def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a health check whose `vip` is no key of `vips`. It is only a warning if no VIP has its address either."""
-    row, found = db.get(LoadBalancer, ref), balancer(db, ref)
+    row = db.get(LoadBalancer, ref)
+    found = balancer(db, ref)
     if row is None or found is None:
         return
     for check in filter(None, (db.get(LoadBalancerHealthCheck, each) for each in row.health_check)):
@@ -45,7 +46,8 @@ def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
 
 def mappings(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a checked backend without an entry in `ip_port_mappings`, and an entry whose source address is not free."""
-    row, found = db.get(LoadBalancer, ref), balancer(db, ref)
+    row = db.get(LoadBalancer, ref)
+    found = balancer(db, ref)
     if row is None or found is None:
         return
     addresses = {backend.address for vip in found.vips if check_of(db, found, vip) for backend in vip.backends}
@@ -121,13 +123,15 @@ def lacking_switches(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a router's load balancer that most of its switches have, but not all. A router balances only the traffic of its gateway,
     so the replies to the VMs of the other switches bypass it.
     """
-    found, routers = balancer(db, ref), holders(db, ref, LogicalRouter)
+    found = balancer(db, ref)
+    routers = holders(db, ref, LogicalRouter)
     if found is None or not routers:
         return
     having = set(switches_by(db, (ref, *groups_of(db, ref))))
     vips = [vip for vip in found.vips if vip.backends and not vip.is_variable]
     for router in routers:
-        switches, facts = set(_tenant_switches(db, router)), topology.router(db, router)
+        switches = set(_tenant_switches(db, router))
+        facts = topology.router(db, router)
         lacking = [each for each in switches - having if not all(_is_served(db, found, vip, each) for vip in vips)]
         if facts and 0 < len(lacking) < len(switches & having):
             named = sorted((switch.name, each) for each in lacking if (switch := topology.switch(db, each)))

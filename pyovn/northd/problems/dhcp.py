@@ -65,7 +65,8 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
 
 def client(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a port whose DHCP options lack a required key, or are for a subnet that does not contain its address."""
-    row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
+    row = db.get(LogicalSwitchPort, ref)
+    port = topology.switch_port(db, ref)
     if row is None or port is None:
         return
     for column, given in (("dhcpv4_options", row.dhcpv4_options), ("dhcpv6_options", row.dhcpv6_options)):

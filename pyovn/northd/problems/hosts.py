@@ -43,7 +43,8 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
 
-PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
+PORT = "Logical_Switch_Port"
+ROUTER_PORT = "Logical_Router_Port"
 
 
 def problem_of(db: Engine, fault: Evidence) -> Problem:
@@ -93,7 +94,8 @@ def _near(name: str, known: tuple[str, ...]) -> str:
 
 def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str] | None:
     """If chassis exist but none is called `name`, returns a message and the name that was probably meant; otherwise None."""
-    known, found = _CHASSIS(db, ""), _CHASSIS(db, name)
+    known = _CHASSIS(db, "")
+    found = _CHASSIS(db, name)
     if not known or not name or (found and (by_host or name in found)):
         return None
     if found:
@@ -188,7 +190,8 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
 
 def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Evidence | None:
     """The fault if a port may not be on the host with this UUID."""
-    row, hosts = _binding(db, port), all_hosts(db)
+    row = _binding(db, port)
+    hosts = all_hosts(db)
     if row is None or chassis is None or chassis not in hosts:
         return None
     return requested_elsewhere(Port(port, row.options, holder=row.chassis or ""), hosts[chassis], list(hosts.values()), parent)
@@ -203,14 +206,16 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalSwitchPort, ref)
     network = SwitchPortOptions.network_name(row.options) if row else ""
     if row and network and _CHASSIS(db, "") and not _NETWORKS(db, network):
-        meant, unused = similar_network(network, _NETWORKS(db, "")), _unused(db, _NETWORKS(db, ""))
+        meant = similar_network(network, _NETWORKS(db, ""))
+        unused = _unused(db, _NETWORKS(db, ""))
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
         remedy = mapping_fix("", {network: Blank("BRIDGE")})
         switch = topology.switch_of(db, ref)
         segments = (db.get(LogicalSwitchPort, each) for each in topology.wires(db, switch)) if switch else ()
         mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
         if meant and meant not in mapped:
-            fact, remedy = f"{fact}; did you mean {meant}?", network_fix(row.name, as_similar_name(meant, "NETWORK"))
+            fact = f"{fact}; did you mean {meant}?"
+            remedy = network_fix(row.name, as_similar_name(meant, "NETWORK"))
         elif unused:
             fact += f"; either a mapping is missing, or the port is meant for {some_of(unused)}, which no port names"
         # A switch with several segments may have one without hosts.

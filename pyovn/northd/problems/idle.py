@@ -29,7 +29,8 @@ from pyovn.schemas.nb import (
 )
 from pyovn.schemas.nb_settings import RouterPortOptions
 
-PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
+PORT = "Logical_Switch_Port"
+ROUTER_PORT = "Logical_Router_Port"
 
 
 def _is_not_from_cms(row: Any) -> bool:
@@ -59,7 +60,8 @@ def _has_lost_host(db: Engine, name: str) -> bool:
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a port that asks for a dynamic address but was not assigned one."""
-    row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
+    row = db.get(LogicalSwitchPort, ref)
+    port = topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
         fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
         yield Problem(PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=" + Blank("SUBNET")))

@@ -87,7 +87,8 @@ def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = 
 
 
 def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
-    found, kind = read(match), table.__table__
+    found = read(match)
+    kind = table.__table__
     if found.fault:
         fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
         remedy = nbctl("set", kind, ref, "match=" + atom(_respelled(match)))

@@ -42,7 +42,10 @@ from pyovn.schemas.nb import (
 )
 from pyovn.schemas.nb_settings import RouterAdvertisements, RouterOptions, RouterPortOptions, SwitchConfig
 
-POLICY, ROUTE, ROUTER, PORT = "Logical_Router_Policy", "Logical_Router_Static_Route", "Logical_Router", "Logical_Router_Port"
+POLICY = "Logical_Router_Policy"
+ROUTE = "Logical_Router_Static_Route"
+ROUTER = "Logical_Router"
+PORT = "Logical_Router_Port"
 
 
 def _is_disabled(db: Engine, router: str | None) -> bool:
@@ -53,10 +56,12 @@ def _is_disabled(db: Engine, router: str | None) -> bool:
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a policy that uses the deprecated `nexthop` column, has an unusable or ambiguous next hop, or jumps to a missing chain."""
-    row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
+    row = db.get(LogicalRouterPolicy, ref)
+    router = router_of_policy(db, ref)
     if row is None or router is None:
         return
-    name, owner = f"{row.priority} {row.match}", topology.router(db, router)
+    name = f"{row.priority} {row.match}"
+    owner = topology.router(db, router)
     whose = f"Logical router: {owner.name if owner else router}, policy"
     if row.nexthop:
         fact = f'{whose} uses deprecated column "nexthop", this column is ignored; use nexthops instead'
@@ -82,10 +87,12 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
 
 def route(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network, or on all."""
-    row, holders = db.get(LogicalRouterStaticRoute, ref), db.referrers(LogicalRouter, "static_routes", ref)
+    row = db.get(LogicalRouterStaticRoute, ref)
+    holders = db.referrers(LogicalRouter, "static_routes", ref)
     if row is None or not holders:
         return
-    next_hop, found = parse_network(row.nexthop), configured_route(db, ref)
+    next_hop = parse_network(row.nexthop)
+    found = configured_route(db, ref)
     if parse_network(row.ip_prefix) is None:
         fact = f"bad 'ip_prefix' {row.ip_prefix} in static route; it must be IP or IP/LENGTH"
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "ip_prefix=" + Blank("IP/LENGTH")))
@@ -333,7 +340,8 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None:
         return
     name = f"{row.type} {row.external_ip} {row.logical_ip}"
-    facts, holders = nat(db, ref), db.referrers(LogicalRouter, "nat", ref)
+    facts = nat(db, ref)
+    holders = db.referrers(LogicalRouter, "nat", ref)
     if facts is None:
         if holders:
             fact = contradiction(db, ref) or "external_ip and logical_ip are not two addresses of one family"
@@ -351,7 +359,8 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
 
 def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a distributed floating IP whose VM sends to its router on the gateway chassis, which does not translate for it."""
-    row, facts = db.get(NAT, ref), nat(db, ref)
+    row = db.get(NAT, ref)
+    facts = nat(db, ref)
     vm = topology.switch_port_named(db, facts.logical_port) if facts and facts.mac and facts.logical_port else None
     switch = topology.switch_of(db, vm) if vm else None
     if row is None or facts is None or facts.port is None or switch is None:

@@ -51,7 +51,8 @@ def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine,
             for key, value in getattr(row, column).items():
                 found = _fault(f"{table.__table__}.{column}", key, value)
                 if found:
-                    name, remedy = getattr(row, "name", "") or ref, _remedy(table.__table__, ref, column, key)
+                    name = getattr(row, "name", "") or ref
+                    remedy = _remedy(table.__table__, ref, column, key)
                     yield Problem(table.__table__, name, found, remedy, unknown=f"{column}:{key}={value}")
 
     return problems

@@ -84,7 +84,8 @@ def _precedes(rival: ACL, row: ACL) -> bool:
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
     """The earlier ACLs that together match all packets of the ACL `row` on a switch; None if some packets still reach `row`."""
-    left, shadowing = _packets(db, row.match, switch), []
+    left = _packets(db, row.match, switch)
+    shadowing = []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
     rivals = [(each, _packets(db, each.match, switch if match_uses(each.match).port_groups else "")) for each in earlier]
     if has_gap(left, (box for _, boxes in rivals for box in boxes)):
@@ -158,7 +159,8 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     """Report a shadowed ACL. If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant
     (`is_idle`) rather than as a mistake.
     """
-    row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
+    row = db.get(ACL, ref)
+    groups = db.referrers(PortGroup, "acls", ref)
     # Skip Neutron's default drop group, and the copies of its ACLs for logging. They have no `external_ids` for the filter of CMS rows.
     if row is None or (row.name or "").startswith("neutron-") or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
         return

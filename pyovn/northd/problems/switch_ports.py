@@ -191,7 +191,8 @@ def _holder(db: Engine, name: str) -> Holder | None:
 
 def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
     """For a port of type `switch`, yields (its switch, (the peer's switch, the port's name))."""
-    port, other = topology.switch_port(db, ref), topology.joined(db, ref)
+    port = topology.switch_port(db, ref)
+    other = topology.joined(db, ref)
     for found in db.find(LogicalSwitchPort, "name", other) if port and other else ():
         there = topology.switch_port(db, found)
         if port and there:
@@ -206,7 +207,8 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports switches that are connected in a loop, in which broadcasts would circulate forever."""
     for here, (there, name) in _joints(db, ref):
         joint = {name, topology.joined(db, ref)}
-        seen, waiting = {here}, [here]
+        seen = {here}
+        waiting = [here]
         while waiting:
             fresh = {far for far, port in _JOINTS(db, waiting.pop()) if port not in joint} - seen
             seen |= fresh

@@ -56,7 +56,9 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
     side = topology.switch_port(db, ref)
     if side is None or side.peer is None or not topology.wires(db, side.switch):
         return
-    port, facts, asked = topology.router_port(db, side.peer), topology.switch(db, side.switch), policy(db, side.switch)
+    port = topology.router_port(db, side.peer)
+    facts = topology.switch(db, side.switch)
+    asked = policy(db, side.switch)
     if port is None or facts is None or not (asked.has_vips and asked.has_acls):
         return
     if not _is_bypassed(db, port) or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
@@ -97,7 +99,8 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an entry of `ip_port_mappings` that is invalid or names no port. The message for an invalid one quotes all entries, so it is
     logged again when any entry changes.
     """
-    row, lb = db.get(LoadBalancer, ref), balancer(db, ref)
+    row = db.get(LoadBalancer, ref)
+    lb = balancer(db, ref)
     if row is None or lb is None or not row.ip_port_mappings:
         return
     all_mappings = ", ".join(f'{address}="{mapping}"' for address, mapping in row.ip_port_mappings.items())
@@ -173,7 +176,8 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
     """
     switch = topology.switch(db, ref)
     for members, _ in redirections(db, ref) if switch else ():
-        row, used_by = db.get(NetworkFunction, active(db, members) or ""), db.get(NetworkFunctionGroup, members)
+        row = db.get(NetworkFunction, active(db, members) or "")
+        used_by = db.get(NetworkFunctionGroup, members)
         name = switch.name if switch else ""
         if row is not None and pair_on(db, ref, row) is None:
             fact = f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and {port_name(db, row.outport)}"

@@ -49,7 +49,8 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     """The switch by which a gateway's default route leaves, if no port there has the next hop. A link-local next hop counts only with
     `output_port`.
     """
-    row, route = db.get(LogicalRouterStaticRoute, ref), configured_route(db, ref)
+    row = db.get(LogicalRouterStaticRoute, ref)
+    route = configured_route(db, ref)
     if row is None or route is None or route.port is None or not route.next_hop or not _is_gateway(db, route.port):
         return
     side = topology.switch_port(db, route.port.peer) if route.port.peer else None

@@ -40,7 +40,8 @@ def _prefixes(port: RouterPort) -> tuple[Network, ...]:
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Router solicitations are answered with the port's prefixes."""
-    ra_configs, prefixes = settings(db, port.uuid), _prefixes(port)
+    ra_configs = settings(db, port.uuid)
+    prefixes = _prefixes(port)
     if not ra_configs or not prefixes or port.peer is None:
         return
     solicits = f"inport == {port.json} && ip6.dst == ff02::2"
@@ -91,7 +92,8 @@ def _periodic(ra_configs: dict[str, str], row: nb.LogicalRouterPort, port: Route
     longest = clamped(integer(ra_configs, RouterAdvertisements.max_interval, DEFAULT_INTERVAL_S), *MAX_INTERVAL_S)
     usual = longest // 3 if longest >= 9 else longest * 3 // 4
     shortest = max(min(integer(ra_configs, RouterAdvertisements.min_interval, usual), longest * 3 // 4), MIN_INTERVAL_S)
-    mtu, preference = integer(ra_configs, RouterAdvertisements.mtu, 0), ra_configs.get(RouterAdvertisements.router_preference)
+    mtu = integer(ra_configs, RouterAdvertisements.mtu, 0)
+    preference = ra_configs.get(RouterAdvertisements.router_preference)
     own = next(network.address for network in port.ipv6 if network.address.startswith("fe80:"))
     values = {
         RouterAdvertisements.send_periodic: "true", RouterAdvertisements.address_mode: RouterAdvertisements.address_mode(ra_configs),

@@ -27,7 +27,8 @@ class Announcer(NamedTuple):
 
 
 def _for_routers(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], Announcer]]:
-    port, kinds = router_port(db, ref), announced(db, ref).intersection((LB, NAT))
+    port = router_port(db, ref)
+    kinds = announced(db, ref).intersection((LB, NAT))
     if port is None or not kinds:
         return
     beside = [(other.router, other.name) for other in _beside(db, port)]

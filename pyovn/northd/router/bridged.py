@@ -25,7 +25,8 @@ def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
     hop's MAC address.
     """
     if port.redirect and port.is_bridged:
-        elsewhere, to_port = f"!{resident(port.redirect)}", f"eth.dst = {port.mac};"
+        elsewhere = f"!{resident(port.redirect)}"
+        to_port = f"eth.dst = {port.mac};"
         yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid)
         match = f"outport == {quoted(port.redirect)} && {elsewhere}"
         yield Flow(Stage.LR_IN_ARP_REQUEST, 210, match, f"{to_port} {OUTPUT}", hint=port.uuid)

@@ -10,7 +10,11 @@ from pyovn.query import Engine, each, query, some
 from pyovn.schemas.nb import LogicalRouter
 from pyovn.schemas.nb_settings import RouterOptions, RouterPortOptions
 
-CONNECTED, AS_HOST, STATIC, NAT, LB = "connected", "connected-as-host", "static", "nat", "lb"
+CONNECTED = "connected"
+AS_HOST = "connected-as-host"
+STATIC = "static"
+NAT = "nat"
+LB = "lb"
 KINDS = (CONNECTED, AS_HOST, STATIC, NAT, LB)
 """Kinds of routes in `dynamic-routing-redistribute`."""
 

@@ -41,12 +41,14 @@ def owner(destination: Destination) -> str:
 
 def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
     """Flows for a destination with several next hops."""
-    routes, allotted = routes_to(db, destination), db.get(RoutingNumber, owner(destination))
+    routes = routes_to(db, destination)
+    allotted = db.get(RoutingNumber, owner(destination))
     if allotted is None or not is_group(destination, routes):
         return
     # Sort the routes by their assigned numbers, so that the order is stable and existing connections keep their next hop.
     routes = tuple(sorted(routes, key=lambda one: _member_number(db, one)))
-    number, fields = allotted.key, _common_fields(routes)
+    number = allotted.key
+    fields = _common_fields(routes)
     protocols: tuple[str, ...] = ("",)
     if not fields.isdisjoint(PORTS):
         protocols += WITH_PORTS

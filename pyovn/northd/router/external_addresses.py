@@ -115,7 +115,8 @@ def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
     """Flows on a switch for a NAT rule: send ARP and ND requests for the external address to the router, and, on the VM's chassis, also
     frames for the rule's `external_mac`.
     """
-    address, side = beside.address, beside.side
+    address = beside.address
+    side = beside.side
     if address and not is_answered(db, beside.router, address):
         yield from request_flows(side, address)
     if beside.mac:

@@ -12,7 +12,8 @@ from pyovn.northd.topology import Router, RouterPort, gateway_chassis, router
 from pyovn.query import Engine, query
 from pyovn.schemas.nb_settings import RouterOptions
 
-UNSNAT, SNAT = Stage.LR_IN_UNSNAT, Stage.LR_OUT_SNAT
+UNSNAT = Stage.LR_IN_UNSNAT
+SNAT = Stage.LR_OUT_SNAT
 REASONS = ("dnat", "lb")
 """The reasons for forced SNAT: the destination was translated by a NAT rule, or by a load balancer."""
 

@@ -32,7 +32,8 @@ def learned(db: Engine, ref: str) -> Route | None:
     port = learner(db, row.logical_port, row.datapath) if row else None
     if row is None or port is None:
         return None
-    prefix, next_hop = parse_network(row.ip_prefix), parse_network(row.nexthop)
+    prefix = parse_network(row.ip_prefix)
+    next_hop = parse_network(row.nexthop)
     if prefix is None or next_hop is None or not next_hop.is_host:
         return None
     source = source_towards(port, next_hop.address, ipv6=next_hop.is_ipv6)

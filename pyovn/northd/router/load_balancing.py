@@ -39,7 +39,8 @@ def connections(db: Engine, router: Router) -> Iterator[Flow]:
 
 def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
     """Flows of a load balancer on its routers."""
-    lb, traits = balancer(db, placed.balancer), placed.place.traits
+    lb = balancer(db, placed.balancer)
+    traits = placed.place.traits
     if lb is None:
         return
     assert isinstance(traits, OnRouters)
@@ -92,7 +93,8 @@ def _new(found: Balancer, vip: Vip) -> str:
 
 
 def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
-    decided, snat_mode = verdict(db, lb, vip, on_switch=False), _snat_mode(lb, traits)
+    decided = verdict(db, lb, vip, on_switch=False)
+    snat_mode = _snat_mode(lb, traits)
     actions = (FLAG[snat_mode] if decided.has_backend or decided.rejects else "") + decided.closed(snat_mode)
     meter = traits.meters.reject or None if decided.rejects else None
     priority = 120 if vip.seen.port else 110
@@ -117,7 +119,8 @@ def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator
 
 def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
     """Backends' replies go to the gateway port's chassis, where their source becomes the VIP again."""
-    match, (port, redirect) = from_backends(lb, vip), gateway
+    match = from_backends(lb, vip)
+    port, redirect = gateway
     distributed = lb.has(LoadBalancerOptions.distributed)
     goes = quoted(port if distributed else redirect)
     yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {quoted(port)}", f"outport = {goes}; {NEXT}", hint=lb.uuid)

@@ -11,7 +11,8 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.topology import Router, RouterPort
 from pyovn.query import Engine
 
-ROUTING, INPUT = Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_INPUT
+ROUTING = Stage.LR_IN_IP_ROUTING
+INPUT = Stage.LR_IN_IP_INPUT
 TO_GROUPS = "ip4.mcast || ip6.mcast"
 REPORTS = ("igmp", "(mldv1 || mldv2)")
 
@@ -24,7 +25,8 @@ def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
     """The default multicast flows of a router. With `mcast_relay`, packets for groups without members go to the ports with `mcast_flood`;
     otherwise they are dropped.
     """
-    relaying, floods = relays(db, router.uuid), router_floods(db, router.uuid)
+    relaying = relays(db, router.uuid)
+    floods = router_floods(db, router.uuid)
     yield Flow(INPUT, 82, TO_GROUPS, NEXT if relaying else DROP)
     if floods:
         # Let IGMP and MLD through despite their TTL of 1, so that they can be flooded.

@@ -96,7 +96,9 @@ class Nat:
 @query
 def contradiction(db: Engine, ref: str) -> str:
     """The reason why a rule with valid addresses has no effect; empty if the rule is effective."""
-    row, internal, holders = db.get(NAT, ref), _internal(db, ref), db.referrers(LogicalRouter, "nat", ref)
+    row = db.get(NAT, ref)
+    internal = _internal(db, ref)
+    holders = db.referrers(LogicalRouter, "nat", ref)
     if row is None or internal is None or not holders:
         return ""
     if row.external_mac and parse_mac(row.external_mac) is None:

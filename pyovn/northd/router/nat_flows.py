@@ -97,7 +97,8 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
         if nat.icmp_helper and not nat.external.is_ipv6 and announced_by_all(db, INNER_SOURCE):
             # An ICMP error quotes a packet with the external address. Translate that too, or neither the VM nor conntrack would recognize
             # it.
-            errors, inner = f"{match} && icmp4.type == {{3, 11, 12}}", f"icmp4.inner_ip4.src = {nat.internal.address}; "
+            errors = f"{match} && icmp4.type == {{3, 11, 12}}"
+            inner = f"icmp4.inner_ip4.src = {nat.internal.address}; "
             meter = controller_meter(db, nat.router, "icmp4-error")
             yield Flow(Stage.LR_IN_DNAT, priority + 1, errors, prefix + inner + actions, hint=nat.uuid, meter=meter)
     else:

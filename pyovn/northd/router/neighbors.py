@@ -26,7 +26,8 @@ WANTED = f"{LEARN_WANTED} = 1; "
 def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Flows that look up whether the sender of an ARP reply or ND message is in MAC_Binding already."""
     always = traits.learns_from_requests
-    wanted, to_remote_zones = "" if always else WANTED, traits.flood_to_remote_zones
+    wanted = "" if always else WANTED
+    to_remote_zones = traits.flood_to_remote_zones
     # Mark packets other than ARP and ND as known, so that nothing is learned from them.
     yield Flow(LOOKUP, 0, ALWAYS, f"{NEIGHBOR_KNOWN} = 1; {NEXT}")
     # Look up the sender of an ARP reply or neighbor advertisement, so that the next stage learns it if it is unknown.

@@ -108,7 +108,8 @@ def _dropped(db: Engine, port: RouterPort, version: int, networks: tuple[Network
 def _refusals(db: Engine, port: RouterPort, network: Network, version: int, codes: tuple[int, int, int]) -> Iterator[Flow]:
     kind, no_port, no_protocol = codes
     reset, refused = (controller_meter(db, port.router, protocol) for protocol in ("tcp-reset", f"icmp{version}-error"))
-    ip, icmp = f"ip{version}", f"icmp{version}"
+    ip = f"ip{version}"
+    icmp = f"icmp{version}"
     match = f"{ip} && {ip}.dst == {network.address} && !ip.later_frag"
     swap = f"eth.dst <-> eth.src; {ip}.dst <-> {ip}.src; "
 

@@ -153,7 +153,8 @@ def _refusal(source: ErrorSource, mtu: int, prefix: str = "") -> str:
 def _error(version: int, mtu: int) -> str:
     if version == 6:
         return f"icmp6.type = 2; /* Packet Too Big. */ icmp6.code = 0; icmp6.frag_mtu = {mtu}; "
-    unreachable, needed = "/* Destination Unreachable. */", "/* Frag Needed and DF was Set. */"
+    unreachable = "/* Destination Unreachable. */"
+    needed = "/* Frag Needed and DF was Set. */"
     return f"icmp4.type = 3; {unreachable} icmp4.code = 4; {needed} icmp4.frag_mtu = {mtu}; "
 
 
@@ -162,7 +163,8 @@ def refusal_by_translation(db: Engine, nat: Nat) -> Iterator[Flow]:
     mtu = mtu_of(nat.port) if nat.port else 0
     if nat.port is None or not nat.mac or not mtu:
         return
-    ip, address = nat.ip, nat.external.address
+    ip = nat.ip
+    address = nat.external.address
     match = f"inport == {nat.port.json} && {TOO_LARGE} && {ip} && {ip}.dst == {address}"
     meter = _meter(db, nat.router, 6 if nat.external.is_ipv6 else 4)
     headers = f"eth.dst = eth.src; eth.src = {nat.mac}; {ip}.dst = {ip}.src; {ip}.src = {address}; ip.ttl = 254; "

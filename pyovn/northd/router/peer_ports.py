@@ -44,7 +44,8 @@ def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, PeerPort]]:
-    port, side = router_port(db, ref), peer_port_of(db, ref)
+    port = router_port(db, ref)
+    side = peer_port_of(db, ref)
     if port is not None and side is not None:
         yield port.router, side
 

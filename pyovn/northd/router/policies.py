@@ -83,7 +83,8 @@ def answering(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, .
 
 
 def _chain(db: Engine, ref: str) -> Iterator[KeyRequest]:
-    row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
+    row = db.get(LogicalRouterPolicy, ref)
+    router = router_of_policy(db, ref)
     if row is not None and row.chain and router:
         yield KeyRequest(f"{router} chains", chain_of(router, row.chain), 0)
 
@@ -127,7 +128,8 @@ def _mark(row: LogicalRouterPolicy) -> str:
 
 
 def _group(db: Engine, ref: str) -> Iterator[KeyRequest]:
-    row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
+    row = db.get(LogicalRouterPolicy, ref)
+    router = router_of_policy(db, ref)
     if row is not None and router and _is_group(row):
         yield KeyRequest(f"{router} policies", ref, 0)
 
@@ -138,7 +140,8 @@ GROUPS = each((LogicalRouterPolicy, _group))
 
 def policy_flows(db: Engine, ref: str) -> Iterator[Flow]:
     """The flows of a routing policy; none if it has no usable next hop or jump target."""
-    row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
+    row = db.get(LogicalRouterPolicy, ref)
+    router = router_of_policy(db, ref)
     # A policy with the deprecated column `nexthop` is ignored.
     if row is None or router is None or row.nexthop:
         return
@@ -166,7 +169,8 @@ def _actions(db: Engine, row: LogicalRouterPolicy, router: str) -> str | None:
 
 def _one_of_several(db: Engine, row: LogicalRouterPolicy, router: str) -> Iterator[Flow]:
     """ECMP: a hash of the connection chooses a next hop; the next stage applies it."""
-    towards, allotted = answering(db, row, router), db.get(RoutingNumber, row.uuid)
+    towards = answering(db, row, router)
+    allotted = db.get(RoutingNumber, row.uuid)
     if not towards or allotted is None:
         return
     number = allotted.key

@@ -33,7 +33,8 @@ def resolution(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 0", f"get_nd(outport, {NEXT_HOP_IPV6}); {NEXT}")
     arp = f"arp {{ eth.dst = ff:ff:ff:ff:ff:ff; arp.spa = {SOURCE_IPV4}; arp.tpa = {NEXT_HOP_IPV4}; arp.op = 1; output; }}; {NEXT}"
     yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 1", arp, meter=traits.meter("arp-resolve"))
-    solicitation, meter = f"nd_ns {{ nd.target = {NEXT_HOP_IPV6}; output; }}; {NEXT}", traits.meter("nd-ns-resolve")
+    solicitation = f"nd_ns {{ nd.target = {NEXT_HOP_IPV6}; output; }}; {NEXT}"
+    meter = traits.meter("nd-ns-resolve")
     yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 0", solicitation, meter=meter)
 
 

@@ -59,7 +59,9 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
     routing = [flow for flow in flows if FlowIds.stage_name(flow.external_ids) in _STAGES]
     of_groups = _tables_of_groups(routing, tables)
     for flow in routing:
-        entry, chosen, asked = _ENTRY.fullmatch(flow.match), _CHOSEN.match(flow.actions), _ASKED.match(flow.match)
+        entry = _ENTRY.fullmatch(flow.match)
+        chosen = _CHOSEN.match(flow.actions)
+        asked = _ASKED.match(flow.match)
         if entry and chosen:
             ref = router_port_named(db, entry[1])
             port = db.get(LogicalRouterPort, ref) if ref else None
@@ -79,7 +81,8 @@ def _tables_of_groups(flows: Iterable[LogicalFlow], tables: Mapping[str, str]) -
     """
     by_group: dict[tuple[str | None, str], set[str]] = {}
     for flow in flows:
-        member, name = _MEMBER.match(flow.match), tables.get(FlowIds.stage_hint(flow.external_ids))
+        member = _MEMBER.match(flow.match)
+        name = tables.get(FlowIds.stage_hint(flow.external_ids))
         for datapath in (flow.logical_datapath, None):
             if member and name:
                 by_group.setdefault((datapath, member[1]), set()).add(name)

@@ -62,12 +62,14 @@ def selects(db: Engine, destination: Destination) -> str:
 
 def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
     """Flows for the routes to a destination, unless they form an ECMP group."""
-    routes, match = routes_to(db, destination), selects(db, destination)
+    routes = routes_to(db, destination)
+    match = selects(db, destination)
     for one in routes if not is_group(destination, routes) else ():
         if one.port is None:
             yield Placed(destination.router, Flow(ROUTING, rank(destination), match, DROP, hint=one.uuid))
             continue
-        chosen, here = f"{registers(one)}flags.loopback = 1; {family(one)}", scoped(one.port, destination.network, match)
+        chosen = f"{registers(one)}flags.loopback = 1; {family(one)}"
+        here = scoped(one.port, destination.network, match)
         for flow in forwarding(db, one.port, here, rank(destination), chosen, hint=one.uuid):
             # If the output port belongs to another router, the flow goes on that router.
             yield Placed(one.port.router, flow)

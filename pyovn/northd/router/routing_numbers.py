@@ -45,9 +45,11 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
     }
     numbers: dict[str, int] = {}
     for flow in flows:
-        stage, hint = FlowIds.stage_name(flow.external_ids), FlowIds.stage_hint(flow.external_ids)
+        stage = FlowIds.stage_name(flow.external_ids)
+        hint = FlowIds.stage_hint(flow.external_ids)
         pattern, owners = patterns.get(stage, (_OF_GROUP, {}))
-        number, owner = pattern.match(flow.match), owners.get(hint)
+        number = pattern.match(flow.match)
+        owner = owners.get(hint)
         if number and owner:
             numbers[owner] = int(number[1])
             member = _MEMBER.match(flow.match) if owners is routes else None
@@ -56,5 +58,6 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
 
 
 def _chain(db: Engine, ref: str) -> str | None:
-    row, router = db.get(LogicalRouterPolicy, ref), policies.router_of_policy(db, ref)
+    row = db.get(LogicalRouterPolicy, ref)
+    router = policies.router_of_policy(db, ref)
     return policies.chain_of(router, row.chain) if row and row.chain and router else None

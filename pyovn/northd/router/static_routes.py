@@ -61,7 +61,8 @@ class NextHop(NamedTuple):
 
 
 def _next_hop(db: Engine, ref: str) -> Iterator[NextHop]:
-    row, holders = db.get(LogicalRouterStaticRoute, ref), db.referrers(LogicalRouter, "static_routes", ref)
+    row = db.get(LogicalRouterStaticRoute, ref)
+    holders = db.referrers(LogicalRouter, "static_routes", ref)
     address = parse_network(row.nexthop) if row else None
     if row is not None and address is not None and address.is_ipv6 and address.is_host and holders:
         yield NextHop(holders[0], row.nexthop)

@@ -61,7 +61,8 @@ def _is_link_local(network: Network) -> bool:
 
 def _of_port(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisements of a port's networks or, with `connected-as-host`, of its peer router port's addresses."""
-    port, kinds = router_port(db, ref), announced(db, ref)
+    port = router_port(db, ref)
+    kinds = announced(db, ref)
     if port is None or CONNECTED not in kinds:
         return
     if AS_HOST in kinds:
@@ -128,7 +129,8 @@ STATED = each((ROUTERS, _routes))
 
 def _of_route(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisement of a static route."""
-    usable, row = route(db, ref), db.get(nb.LogicalRouterStaticRoute, ref)
+    usable = route(db, ref)
+    row = db.get(nb.LogicalRouterStaticRoute, ref)
     network = parse_network(row.ip_prefix) if row else None
     if usable is None or usable.port is None or network is None or not is_dynamic(db, usable.destination.router):
         return
@@ -150,7 +152,8 @@ TRANSLATED = each((ANNOUNCERS, _translated))
 
 def _of_translation(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisements of a NAT rule's external address."""
-    rule, row = nat(db, ref), db.get(nb.NAT, ref)
+    rule = nat(db, ref)
+    row = db.get(nb.NAT, ref)
     for announcer in ANNOUNCERS(db, (rule.router, NAT)) if rule else ():
         if rule is not None and row is not None:
             yield Claim(Announcement(announcer.router, announcer.port, row.external_ip), _tracked_port(db, rule))

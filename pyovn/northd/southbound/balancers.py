@@ -23,7 +23,8 @@ def _vips(db: Engine, row: nb.LoadBalancer) -> dict[str, str]:
     """The southbound `vips`: in an IPv6 template, a variable is put in brackets like an address."""
     if not is_template(row) or row.options.get(LoadBalancerOptions.address_family) != "ipv6":
         return row.vips
-    vips, found = {}, balancer(db, row.uuid)
+    vips = {}
+    found = balancer(db, row.uuid)
     for vip in found.vips if found else ():
         address = f"[{vip.seen.address}]" if vip.seen.address.startswith(PREFIX) else vip.seen.address
         vips[f"{address}:{vip.seen.port}" if vip.seen.port else address] = vip.text
@@ -116,7 +117,8 @@ def group(db: Engine, attachment: Attachment) -> Iterator[Wanted]:
 
 def vip_sets(db: Engine, ref: str) -> Iterator[Wanted]:
     """The address sets with a router's VIPs."""
-    allotted, router = db.get(DatapathKey, ref), topology.router(db, ref)
+    allotted = db.get(DatapathKey, ref)
+    router = topology.router(db, ref)
     for ipv6 in (False, True) if allotted and router and router.enabled else ():
         addresses = ANSWERED(db, (ref, ipv6))
         if addresses and allotted:

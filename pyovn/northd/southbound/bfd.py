@@ -33,7 +33,8 @@ def _of_routes(db: Engine, ref: str) -> Iterator[tuple[Session, str]]:
 
 
 def _of_policies(db: Engine, ref: str) -> Iterator[tuple[Session, str]]:
-    row, router = db.get(nb.LogicalRouterPolicy, ref), router_of_policy(db, ref)
+    row = db.get(nb.LogicalRouterPolicy, ref)
+    router = router_of_policy(db, ref)
     if row is not None and router is not None and row.action == "reroute" and not row.nexthop:
         for _, watching in watchers(db, row, hops(db, row, router)):
             yield watching, ref
@@ -80,7 +81,8 @@ def northbound_state(db: Engine, session: Session) -> str | None:
 
 def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     """The southbound BFD row of a session."""
-    row, session = db.get(nb.BFD, ref), bfd.session(db, ref)
+    row = db.get(nb.BFD, ref)
+    session = bfd.session(db, ref)
     allotted = db.get(SessionPort, owner(session)) if session else None
     if row is None or session is None or allotted is None:
         return
@@ -109,7 +111,8 @@ def is_abandoned(db: Engine, session: Session) -> bool:
 
     During a failover the status stays, so that the routes are not withdrawn before the next chassis has heard from the next hop.
     """
-    row, port = bfd.southbound_row(db, session), _port(db, session)
+    row = bfd.southbound_row(db, session)
+    port = _port(db, session)
     if row is None or port is None or not row.chassis_name or _chassis_name(db, session):
         return False
     return not any(chassis_called(db, name) for name in _candidates(db, port))

@@ -9,7 +9,8 @@ from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.query import Engine
 from pyovn.schemas import sb
 
-DHCPV4, DHCPV6 = tuple(DHCPV4_OPTIONS.values()), tuple(DHCPV6_OPTIONS.values())
+DHCPV4 = tuple(DHCPV4_OPTIONS.values())
+DHCPV6 = tuple(DHCPV6_OPTIONS.values())
 
 PERMISSIONS: tuple[tuple[str, tuple[str, ...], bool, tuple[str, ...]], ...] = (
     ("BFD", ("chassis_name",), False, ("status",)),

@@ -76,7 +76,9 @@ def is_numbered(db: Engine, ref: str) -> bool:
 
 def switch_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Datapath_Binding row of a switch."""
-    switch, allotted, row = topology.switch(db, ref), db.get(DatapathKey, ref), db.get(nb.LogicalSwitch, ref)
+    switch = topology.switch(db, ref)
+    allotted = db.get(DatapathKey, ref)
+    row = db.get(nb.LogicalSwitch, ref)
     if switch is not None and allotted is not None and row is not None:
         ids: dict[str, str] = {
             DatapathIds.logical_switch: ref,
@@ -100,7 +102,9 @@ def _of_switch(config: dict[str, str]) -> dict[str, str]:
 
 def router_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Datapath_Binding row of an enabled router."""
-    router, allotted, row = topology.router(db, ref), db.get(DatapathKey, ref), db.get(nb.LogicalRouter, ref)
+    router = topology.router(db, ref)
+    allotted = db.get(DatapathKey, ref)
+    row = db.get(nb.LogicalRouter, ref)
     if router is not None and router.enabled and allotted is not None and row is not None:
         ids: dict[str, str] = {
             DatapathIds.logical_router: ref,

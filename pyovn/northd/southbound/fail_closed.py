@@ -76,7 +76,8 @@ def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) 
     """
     if not left_out:
         return kept
-    versions, operations = Versions(store, [*kept, *left_out]), by_subject(kept)
+    versions = Versions(store, [*kept, *left_out])
+    operations = by_subject(kept)
     flows: dict[str, Insert] = {}
     for datapath, port in sorted({place for operation in left_out for place in _exposed(versions, operation)}):
         is_there = datapath in store.rows(sb.DatapathBinding) or Subject(sb.DatapathBinding, datapath, Insert, ()) in operations

@@ -78,7 +78,8 @@ class Entry:
             if self.where is None:
                 self.where, self.hint, self.signature = where, hint, _bits(where)
                 return
-            self.hints, self.where = {self.where: (self.hint,)}, None
+            self.hints = {self.where: (self.hint,)}
+            self.where = None
         others = self.hints.get(where)
         if others is None:
             self.signature ^= _bits(where)
@@ -89,7 +90,8 @@ class Entry:
         """Record that one generator call no longer yields the flow for `where`."""
         if self.hints is None:
             assert self.where == where, "the flow was never added for this target"
-            self.where, self.signature = None, 0
+            self.where = None
+            self.signature = 0
             return
         left = list(self.hints[where])
         left.remove(hint)
@@ -243,7 +245,9 @@ class FlowTable:
                 entry.row = self._spare.pop(row.uuid)
         unsettled = self._unsettled
         unsettled.update(dict.fromkeys(self._sent.values()))
-        self._unsettled, self._sent, self._expected = {}, {}, {}
+        self._unsettled = {}
+        self._sent = {}
+        self._expected = {}
         return unsettled
 
     def operations(self, taken: Container[str] = ()) -> Iterator[Operation]:
@@ -260,7 +264,8 @@ class FlowTable:
         new: list[Misplaced] = []
         misplaced: list[Misplaced] = []
         for entry in unsettled:
-            target, row = sets.of(entry), entry.row
+            target = sets.of(entry)
+            row = entry.row
             if not target.datapaths:
                 if row is not None:
                     self._unsettled[entry] = None

@@ -32,7 +32,8 @@ def service_monitor_set(db: Engine, ref: str) -> Iterator[Wanted]:
 def port_group_on_switch(db: Engine, pair: tuple[str, str]) -> Iterator[Wanted]:
     """The Port_Group row for a group's members on one switch. Splitting by switch lets a chassis read only the rows that it needs."""
     group, switch = pair
-    named, allotted = group_name(db, group), db.get(DatapathKey, switch)
+    named = group_name(db, group)
+    allotted = db.get(DatapathKey, switch)
     if named is not None and allotted is not None:
         name = f"{allotted.key}_{named}"
         yield wanted(sb.PortGroup, name, name=name, ports=GROUPS_ON_SWITCHES(db, pair))

@@ -28,7 +28,8 @@ def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
     """The HA chassis group of a distributed gateway port: its `ha_chassis_group`, or a group built from its `gateway_chassis`."""
-    port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
+    port = topology.router_port(db, ref)
+    row = db.get(nb.LogicalRouterPort, ref)
     if port is None or row is None or not port.redirect:
         return
     group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")

@@ -63,7 +63,8 @@ def port_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Service_Monitor row for a network function's health check."""
-    row, addresses = db.get(nb.NetworkFunction, ref), probe_addresses(db)
+    row = db.get(nb.NetworkFunction, ref)
+    addresses = probe_addresses(db)
     check = db.get(nb.NetworkFunctionHealthCheck, row.health_check) if row and row.health_check else None
     key = probed_function(db, row) if row else None
     outport, inport = (topology.switch_port(db, end) if row else None for end in ((row.outport, row.inport) if row else ("", "")))

@@ -52,7 +52,8 @@ def _announces_itself(db: Engine, side: SwitchPort, port: RouterPort) -> bool:
 
 def _translated(db: Engine, side: SwitchPort, port: RouterPort) -> list[str]:
     """The entries for VIPs and external NAT addresses: one for all centralized addresses, and one for each distributed rule."""
-    central, alone = [], []
+    central = []
+    alone = []
     for rule in (nat(db, ref) for ref in NATS(db, port.router)):
         if rule is None or not belongs(db, rule, port):
             continue

@@ -90,7 +90,8 @@ TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "local
 
 def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Port_Binding row of a switch port."""
-    port, row = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref)
+    port = topology.switch_port(db, ref)
+    row = db.get(nb.LogicalSwitchPort, ref)
     key = port_key(db, port.switch, port.name) if port else None
     if port is None or row is None or key is None:
         return
@@ -106,7 +107,9 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a switch port's chassis-redirect port."""
-    port, row, half = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref), topology.redirect_port_of(db, ref)
+    port = topology.switch_port(db, ref)
+    row = db.get(nb.LogicalSwitchPort, ref)
+    half = topology.redirect_port_of(db, ref)
     key = port_key(db, port.switch, half) if port and half else None
     peer = db.get(nb.LogicalRouterPort, port.peer) if port and port.peer else None
     if port is None or row is None or key is None or peer is None:
@@ -152,11 +155,13 @@ def _gateway_chassis_of_peer(db: Engine, port: SwitchPort) -> str | None:
 
 def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Port_Binding row of a router port."""
-    port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
+    port = topology.router_port(db, ref)
+    row = db.get(nb.LogicalRouterPort, ref)
     key = port_key(db, port.router, port.name) if port else None
     if port is None or row is None or key is None:
         return
-    gateway, away = topology.gateway_chassis(db, port.router), remote_chassis(db, port)
+    gateway = topology.gateway_chassis(db, port.router)
+    away = remote_chassis(db, port)
     options = advertisements.binding_options(db, row, port) | dynamic_routing.binding_options(db, port, is_redirect=False)
     peer = _peer_name(db, port)
     if peer:
@@ -176,7 +181,8 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a distributed gateway port's chassis-redirect port."""
-    port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
+    port = topology.router_port(db, ref)
+    row = db.get(nb.LogicalRouterPort, ref)
     key = port_key(db, port.router, port.redirect) if port and port.redirect else None
     if port is None or row is None or key is None:
         return

@@ -284,7 +284,9 @@ class Reconciler:
 
     def _compare(self, key: Key, operations: list[Operation]) -> None:
         """Add the operations for one row. Rows of `CHILDREN` tables are inserted and deleted through the rows that refer to them."""
-        want, have, before = self._wanted.get(key), self._existing.get(key), len(operations)
+        want = self._wanted.get(key)
+        have = self._existing.get(key)
+        before = len(operations)
         if have is None:
             if want is not None and key.table not in CHILDREN:
                 operations.append(self._insert(key, want))
@@ -301,7 +303,8 @@ class Reconciler:
             self._unsettled[key] = None
 
     def _insert(self, key: Key, want: Wanted) -> Insert:
-        columns, uuid = dict(want.initial) | self._plain(key.table, want.names, want.values), self.uuid_of(key)
+        columns = dict(want.initial) | self._plain(key.table, want.names, want.values)
+        uuid = self.uuid_of(key)
         self._sent[uuid] = want, columns
         defaults = _defaults_of(key.table)
         return Insert(key.table, {name: value for name, value in columns.items() if value != defaults[name]}, uuid=uuid)
@@ -324,7 +327,8 @@ class Reconciler:
         return dict.fromkeys((*bindings, *(key for key in at_ports if not uuids.isdisjoint(self._references(key)))))
 
     def _replaced(self, key: Key) -> Table | None:
-        want, have = self._wanted.get(key), self._existing.get(key)
+        want = self._wanted.get(key)
+        have = self._existing.get(key)
         if want is None or not isinstance(have, sb.PortBinding):
             return None
         columns = want.columns
@@ -334,7 +338,8 @@ class Reconciler:
 
     def _references(self, key: Key) -> Iterator[str]:
         """The bindings that a row refers to, or will refer to, by uuid."""
-        want, have = self._wanted.get(key), self._existing.get(key)
+        want = self._wanted.get(key)
+        have = self._existing.get(key)
         yield from (self.uuid_of(value) for value in (want.values if want else ()) if isinstance(value, Key))
         yield from (value for value in (values_of(have).values() if have else ()) if isinstance(value, str))
 
@@ -355,7 +360,8 @@ class Reconciler:
 
     def _uuids(self, keys: tuple[Key, ...]) -> list[str]:
         """The UUIDs for a set of references, leaving out rows that are not wanted."""
-        existing, wanted = self._existing, self._wanted
+        existing = self._existing
+        wanted = self._wanted
         uuids = [row.uuid if (row := existing.get(key)) else self.uuid_of(key) for key in keys if key in wanted]
         if len(uuids) < len(keys):
             self._missed.update(key for key in keys if key not in self._wanted)
@@ -387,7 +393,8 @@ def is_another(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
     """Whether a binding belongs to another port of the same name: on another datapath, or of another kind."""
     if row.datapath != columns.get("datapath", row.datapath):
         return True
-    before, after = port_kind(row.type, row.parent_port), port_kind(columns["type"], columns.get("parent_port"))
+    before = port_kind(row.type, row.parent_port)
+    after = port_kind(columns["type"], columns.get("parent_port"))
     return needs_release(before, after)
 
 

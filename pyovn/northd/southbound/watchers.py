@@ -18,7 +18,8 @@ ALL = ""
 
 
 def _users(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
+    port = topology.router_port(db, ref)
+    row = db.get(nb.LogicalRouterPort, ref)
     if port is not None and row is not None and port.redirect:
         yield group_name(db, row), port.router
 

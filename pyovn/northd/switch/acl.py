@@ -72,10 +72,12 @@ def _untracked(row: ACL, asked: Policy) -> Iterator[Flow]:
 
 def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     place = place_of(row)
-    stage, priority = EVAL[place], row.priority + ABOVE_DEFAULTS
+    stage = EVAL[place]
+    priority = row.priority + ABOVE_DEFAULTS
     tier = f"{ACL_TIER} == {row.tier} && " if asked.tiers[place] else ""
     verdict = log(db, row) + VERDICTS.get(row.action, f"{ACL_ALLOW} = 1; ")
-    new, established = _observed(db, row, both=False), _observed(db, row, both=True)
+    new = _observed(db, row, both=False)
+    established = _observed(db, row, both=True)
     tracked = is_on(db, GlobalOptions.acl_ct_translation)
     if row.network_function_group and row.action not in REFUSING and not (asked.is_stateful and row.action in REDIRECTING):
         # Skip the ACL, because without conntrack the replies could not be redirected to the network function.
@@ -112,7 +114,8 @@ def _persists(db: Engine, row: ACL) -> str:
 
 def _observed(db: Engine, row: ACL, *, both: bool) -> str:
     """The actions that load the ACL's observation points and collectors into registers. `sample_est` is used only with `both`."""
-    new, established = db.get(Sample, row.sample_new or ""), db.get(Sample, row.sample_est or "") if both else None
+    new = db.get(Sample, row.sample_new or "")
+    established = db.get(Sample, row.sample_est or "") if both else None
     if not row.label and new is None and established is None:
         return ""
     points = [row.label or (sample.metadata if sample else 0) for sample in (new, established)]

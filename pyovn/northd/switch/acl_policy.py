@@ -36,7 +36,8 @@ def place_of(row: ACL) -> int:
     return 1 if ACLOptions.apply_after_lb(row.options) else 0
 
 
-STATEFUL, TIER = "stateful", "tier"
+STATEFUL = "stateful"
+TIER = "tier"
 
 Trait = tuple[str, int, int]
 """A feature that an ACL needs from its switch, as (kind, index in `EVAL`, tier).

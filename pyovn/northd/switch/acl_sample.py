@@ -23,7 +23,8 @@ def collector_of(db: Engine, sample: Sample) -> SampleCollector | None:
 
 def samples(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     """Sample flows of an ACL on its switch."""
-    new, established = db.get(Sample, row.sample_new or ""), db.get(Sample, row.sample_est or "")
+    new = db.get(Sample, row.sample_new or "")
+    established = db.get(Sample, row.sample_est or "")
     tracked = asked.stateful_acls and row.action != "allow-stateless"
     if new is None and not (asked.stateful_acls and established and row.action == "allow-related"):
         return

@@ -73,11 +73,13 @@ def _gateway(db: Engine, port: SwitchPort, peer: RouterPort) -> str | None:
 
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Answers ARP and ND requests for the `arp_proxy` networks, unless they come from a router."""
-    proxy, peer = proxied(port), router_port(db, port.peer) if port.peer else None
+    proxy = proxied(port)
+    peer = router_port(db, port.peer) if port.peer else None
     if proxy is None or peer is None:
         return
     mac = own_mac(port) or peer.mac
-    asked, gateway = f"{SKIP_ARP_REPLY} == 0 &&", _gateway(db, port, peer)
+    asked = f"{SKIP_ARP_REPLY} == 0 &&"
+    gateway = _gateway(db, port, peer)
     flows = []
     if proxy.ipv4:
         networks = ",".join(f"{network.address}/{network.prefix}" for network in proxy.ipv4)

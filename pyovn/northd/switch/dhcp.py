@@ -17,7 +17,8 @@ from pyovn.query import Engine
 from pyovn.schemas.nb import DHCPOptions
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-OPTIONS, RESPONSE = Stage.LS_IN_DHCP_OPTIONS, Stage.LS_IN_DHCP_RESPONSE
+OPTIONS = Stage.LS_IN_DHCP_OPTIONS
+RESPONSE = Stage.LS_IN_DHCP_RESPONSE
 SEND_BACK = "outport = inport; flags.loopback = 1; output;"
 V6_SERVERS = "ip6.mcast && ip6.dst == ff02::1:2 && udp.src == 546 && udp.dst == 547"
 
@@ -50,7 +51,8 @@ def dhcpv4(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def _dhcpv4_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str]) -> Iterator[Flow]:
-    server, mac = options["server_id"], options["server_mac"]
+    server = options["server_id"]
+    mac = options["server_mac"]
     carried = {name: value for name, value in sorted(options.items()) if name != "server_mac"}
     carried.setdefault("netmask", lease.mask)
     if SwitchPortOptions.hostname in port.options:

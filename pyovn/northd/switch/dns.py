@@ -34,7 +34,8 @@ def answers(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Flows that turn a DNS query for a known name into its reply and send that back."""
     if not has_records(db, switch.uuid):
         return
-    lookup, meter = f"{DNS_RESULT} = dns_lookup(); {NEXT}", controller_meter(db, switch.uuid, "dns")
+    lookup = f"{DNS_RESULT} = dns_lookup(); {NEXT}"
+    meter = controller_meter(db, switch.uuid, "dns")
     yield Flow(Stage.LS_IN_DNS_LOOKUP, 100, QUERY, lookup, meter=meter)
     for ip in ("ip4", "ip6"):
         swap = f"eth.dst <-> eth.src; {ip}.src <-> {ip}.dst; udp.dst = udp.src; udp.src = 53"

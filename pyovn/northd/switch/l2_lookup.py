@@ -42,7 +42,8 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if peer is None:
         yield from (Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _reached(db, port), hint=port.uuid) for addresses in port.addresses)
         return
-    macs, half = router_macs(db, peer), redirect_port_of(db, port.uuid)
+    macs = router_macs(db, peer)
+    half = redirect_port_of(db, port.uuid)
     if half is not None:
         afar = _reached(db, port, quoted(half))
         yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(half)}", afar, hint=port.uuid)

@@ -64,7 +64,8 @@ def hairpins(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
     """Flows of a load balancer on its switches."""
-    lb, traits = balancer(db, placed.balancer), placed.place.traits
+    lb = balancer(db, placed.balancer)
+    traits = placed.place.traits
     if lb is None:
         return
     assert isinstance(traits, OnSwitches)

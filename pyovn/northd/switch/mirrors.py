@@ -65,7 +65,8 @@ def copies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 def _one_way(db: Engine, port: SwitchPort, row: Mirror, target: Target, side: tuple[str, str, Stage]) -> Iterator[Flow]:
     _, field, stage = side
-    here, copied = f"{field} == {port.json}", f"mirror({quoted(target.exit)}); "
+    here = f"{field} == {port.json}"
+    copied = f"mirror({quoted(target.exit)}); "
     yield Flow(stage, ALL, here, copied + NEXT)
     # Copies skip conntrack and ACLs, and go straight to the last egress stage.
     leave = f"next(pipeline=egress, table={Stage.LS_OUT_APPLY_PORT_SEC.number});"

@@ -29,8 +29,10 @@ from pyovn.northd.topology import Switch, SwitchPort, switch_port
 from pyovn.query import Engine
 from pyovn.schemas.nb import LogicalSwitchPort, NetworkFunction, NetworkFunctionGroup
 
-IN, OUT = Stage.LS_IN_NETWORK_FUNCTION, Stage.LS_OUT_NETWORK_FUNCTION
-PRE_IN, PRE_OUT = Stage.LS_IN_PRE_NETWORK_FUNCTION, Stage.LS_OUT_PRE_NETWORK_FUNCTION
+IN = Stage.LS_IN_NETWORK_FUNCTION
+OUT = Stage.LS_OUT_NETWORK_FUNCTION
+PRE_IN = Stage.LS_IN_PRE_NETWORK_FUNCTION
+PRE_OUT = Stage.LS_OUT_PRE_NETWORK_FUNCTION
 
 REQUESTED = f"{NETWORK_FUNCTION} == 1 && {IS_REQUEST} == 1"
 
@@ -78,7 +80,8 @@ def _through(db: Engine, switch: Switch, group: NetworkFunctionGroup, on_the_way
 
 def pair_on(db: Engine, switch: str, function: NetworkFunction) -> Pair | None:
     """The ports of a network function on a switch; None if it cannot be reached there."""
-    first, second = _standing_for(db, switch, function.inport), _standing_for(db, switch, function.outport)
+    first = _standing_for(db, switch, function.inport)
+    second = _standing_for(db, switch, function.outport)
     return Pair(first, second) if first and second else None
 
 

@@ -12,8 +12,10 @@ from pyovn.northd.switch.traits import Switching
 from pyovn.northd.topology import SwitchPort, gateway_chassis, router_port
 from pyovn.query import Engine
 
-CHECK, APPLY = Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_IN_APPLY_PORT_SEC
-CHECK_OUT, APPLY_OUT = Stage.LS_OUT_CHECK_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC
+CHECK = Stage.LS_IN_CHECK_PORT_SEC
+APPLY = Stage.LS_IN_APPLY_PORT_SEC
+CHECK_OUT = Stage.LS_OUT_CHECK_PORT_SEC
+APPLY_OUT = Stage.LS_OUT_APPLY_PORT_SEC
 
 UNDERLAY_TOO_BIG = f"({TOO_BIG} || {TOO_BIG_V6})"
 

@@ -24,13 +24,15 @@ def rule(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
 
 
 def _meter(row: QoS) -> str:
-    rate, burst = row.bandwidth.get("rate"), row.bandwidth.get("burst")
+    rate = row.bandwidth.get("rate")
+    burst = row.bandwidth.get("burst")
     if not rate:
         return ""
     return f"set_meter({rate}, {burst}); " if burst else f"set_meter({rate}); "
 
 
 def _marks(row: QoS) -> str:
-    dscp, mark = row.action.get("dscp"), row.action.get("mark")
+    dscp = row.action.get("dscp")
+    mark = row.action.get("mark")
     marks = f"ip.dscp = {dscp}; " if dscp is not None and dscp <= MAX_DSCP else ""
     return marks + (f"pkt.mark = {mark}; " if mark is not None else "")

@@ -64,7 +64,8 @@ def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
     ipv6 = ":" in group.name
     if db.get(GroupKey, group.owner) is None or not is_looked_up(group.name) or group.name in too_many(db, group.datapath, ipv6):
         return
-    asked, ip = snooping(db, group.datapath), "ip6" if ipv6 else "ip4"
+    asked = snooping(db, group.datapath)
+    ip = "ip6" if ipv6 else "ip4"
     relayed = f'clone {{ outport = "{MROUTERS}"; output; }};' if asked.relays else ""
     static = f'clone {{ outport ="{STATIC}"; output; }};' if asked.floods else ""
     yield Flow(LOOKUP, 90, f"eth.mcast && {ip} && {ip}.dst == {group.name} ", f"{relayed}{static}outport = {quoted(group.name)}; output; ")

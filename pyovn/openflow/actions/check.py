@@ -50,7 +50,8 @@ def check_structure(actions: Actions, version: int = OF15, *, instructions: bool
     for action in actions:
         _check_nesting(action, outer)
         position = _APPLY if type(action) is act.Meter and version >= OF15 else INSTRUCTION_ORDER.get(type(action), _APPLY)
-        name, why = _INSTRUCTIONS[position], "for OpenFlow 1.1+ compatibility"
+        name = _INSTRUCTIONS[position]
+        why = "for OpenFlow 1.1+ compatibility"
         if position == previous_position != _APPLY:
             _refuse(Fault.OFPBAC_UNSUPPORTED_ORDER, f"duplicate {name} instruction not allowed, {why}")
         if position < previous_position:
@@ -86,7 +87,8 @@ class Consistency:
         """Whether the match guarantees every header that the actions use. Only OpenFlow 1.0 allows an action on a header that may be
         missing.
         """
-        self._match, self._table = match, table
+        self._match = match
+        self._table = table
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
     def checked(self, actions: Actions) -> Actions:
@@ -126,7 +128,8 @@ class Consistency:
                 if field.name == "vlan_tci" and mask & slot.VLAN_PRESENT:
                     self._tags = max(self._tags, 1) if value & slot.VLAN_PRESENT else 0
             case act.SetVlanVid() | act.SetVlanPcp():
-                is_tagged, self._tags = self._tags > 0, max(self._tags, 1)
+                is_tagged = self._tags > 0
+                self._tags = max(self._tags, 1)
                 self.is_strict &= is_tagged or action.pushes
                 return replace(action, is_tagged=is_tagged)
             case act.PushVlan():

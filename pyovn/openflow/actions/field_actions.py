@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from pyovn.openflow.action import Action, Actions
     from pyovn.openflow.fields import Field
 
-_SET_FIELD, _COPY_FIELD = 25, 28
+_SET_FIELD = 25
+_COPY_FIELD = 28
 _COPY = Struct(">HHH2x")
 _NICIRA10 = {"set_mpls_label": 30, "set_mpls_tc": 31, "set_mpls_ttl": 25}
 """The Nicira subtypes that express these OpenFlow 1.1 actions in OpenFlow 1.0."""
@@ -54,7 +55,8 @@ def _encode_set_field(action: SetField, version: int) -> bytes:
 
 def _older(name: str, value: int) -> Actions:
     if name == "ip_dscp":
-        name, value = "nw_tos", value << 2
+        name = "nw_tos"
+        value = value << 2
     if name in _WORDS:
         return (ModField(FIELDS[name], value, FIELDS[name].full, word=_WORDS[name]),)
     return (SetVlanVid(value, False),) if name == "vlan_vid" else (SetVlanPcp(value, False),) if name == "vlan_pcp" else ()
@@ -82,7 +84,8 @@ def _decode_set_field(data: bytes, version: int) -> Action:
 
 @encodes(ModField)
 def _encode_modifier(action: ModField, version: int) -> bytes:
-    field, word = action.field, action.word
+    field = action.field
+    word = action.word
     is_vague = word.startswith("mod_tp") and not action.knows_protocol
     kind = _TYPES[min(version, OF11 if is_vague else OF12)].get(word)
     if kind is not None:

@@ -19,14 +19,20 @@ _LIST = Struct(">HH4x")
 _GOTO = Struct(">HHB3x")
 _METADATA = Struct(">HH4xQQ")
 _METER = Struct(">HHI")
-_GOTO_TABLE, _WRITE_METADATA, _WRITE, _APPLY, _CLEAR, _METER_KIND = 1, 2, 3, 4, 5, 6
+_GOTO_TABLE = 1
+_WRITE_METADATA = 2
+_WRITE = 3
+_APPLY = 4
+_CLEAR = 5
+_METER_KIND = 6
 
 
 INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
 """Each instruction's position in the order of execution. Apply-Actions has position 1."""
 
 
-_MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
+_MAX_KEPT = 1 << 14
+_MAX_KEPT_BYTES = 512
 _decoded: dict[tuple[bytes, int], Actions | None] = clearable_dict()
 """A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only None and the
 second stores the result.

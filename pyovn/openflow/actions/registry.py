@@ -113,7 +113,8 @@ MAX_NESTING = 100
 
 _nesting = ContextVar("nesting", default=0)
 
-_MAX_KEPT, _MAX_KEPT_BYTES = 4096, 64
+_MAX_KEPT = 4096
+_MAX_KEPT_BYTES = 64
 _decoded: dict[tuple[bytes, int], Action] = clearable_dict()
 """A cache of short actions by bytes and version, because different lists consist mostly of the same actions. It has none that contain
 actions, whose depth must be checked each time.
@@ -125,7 +126,8 @@ def decode_actions(data: bytes, version: int) -> Actions:
     depth = _nesting.get()
     if depth > MAX_NESTING:
         raise OpenFlowError(Fault.OFPBAC_TOO_MANY, f"actions are nested more than {MAX_NESTING} deep")
-    actions, at = [], 0
+    actions = []
+    at = 0
     _nesting.set(depth + 1)
     try:
         while at < len(data):

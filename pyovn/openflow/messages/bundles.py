@@ -64,7 +64,9 @@ class InnerMessage(WirePart):
     """
 
     def __init__(self, allowed: tuple[type, ...], outer: str, *, same_xid: bool) -> None:
-        self._allowed, self._outer, self._same_xid = allowed, outer, same_xid
+        self._allowed = allowed
+        self._outer = outer
+        self._same_xid = same_xid
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         size = int.from_bytes(data[at + 2 : at + 4])
@@ -106,7 +108,8 @@ def _add(m: BundleAdd, how: Printing) -> str:
     return f"\n bundle_id={hexadecimal(m.bundle_id)} flags={format_bits(m.flags, _FLAGS)}\n{text}"
 
 
-_CONTROL, _KIND = ("bundle_id:I kind:H flags:H", PropertyList({})), one_of(BundleKind, Fault.OFPBFC_BAD_TYPE)
+_CONTROL = ("bundle_id:I kind:H flags:H", PropertyList({}))
+_KIND = one_of(BundleKind, Fault.OFPBFC_BAD_TYPE)
 declare(
     BundleControl,
     lambda m, how: f"\n bundle_id={hexadecimal(m.bundle_id)} type={m.kind.name} flags={format_bits(m.flags, _FLAGS)}",

@@ -67,7 +67,8 @@ def _read(members: Members, version: int) -> None:
     members["family"] = max(families, default=0)
     _toggle_prefix(members)
     for name, full in _MASKED.items():
-        value, mask = members[name], members[f"{name}_mask"]
+        value = members[name]
+        mask = members[f"{name}_mask"]
         members[name] = None if value is None and mask is None else (value or 0, full if mask is None else mask)
 
 

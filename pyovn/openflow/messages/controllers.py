@@ -140,7 +140,8 @@ class _AsyncProperties(WirePart):
                 raise OpenFlowError(Fault.OFPACFC_UNSUPPORTED, f"unknown async config property type {kind}", "ofp_connection")
             if len(payload) != 4:
                 raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"async config property {kind} has {len(payload)} bytes instead of 4")
-            mask, allowed = int.from_bytes(payload), _allowed(kind, version)
+            mask = int.from_bytes(payload)
+            allowed = _allowed(kind, version)
             if mask & ~allowed and self._strict:
                 fact = f"bad value {mask:#x} for {list(_KINDS)[kind // 2]} (allowed mask {allowed:#x})"
                 raise OpenFlowError(Fault.OFPACFC_INVALID, fact, "ofp_connection")
@@ -176,7 +177,8 @@ def _forwarded(m: RequestForward, how: Printing) -> str:
     return f" reason=meter_mod{format_meter_mod(m.message, how)}"
 
 
-_ROLE, _GENERATION = one_of(Role, Fault.OFPRRFC_BAD_ROLE), optional(ONES64)
+_ROLE = one_of(Role, Fault.OFPRRFC_BAD_ROLE)
+_GENERATION = optional(ONES64)
 for _kind, _name, _is_reply in ((RoleRequest, "ROLE_REQUEST", 0), (RoleReply, "ROLE_REPLY", 1)):
     declare(
         _kind,

@@ -46,9 +46,13 @@ class Error(Message, frozen=True):
 
 
 def _read(members: Members, version: int) -> None:
-    kind, code, data, experimenter = members["type"], members["code"], members["data"], 0
+    kind = members["type"]
+    code = members["code"]
+    data = members["data"]
+    experimenter = 0
     if kind == _OLD_VENDOR:
-        (experimenter, kind, code), data = _OLD_HEAD.unpack_from(data), data[_OLD_HEAD.size :]
+        experimenter, kind, code = _OLD_HEAD.unpack_from(data)
+        data = data[_OLD_HEAD.size :]
     elif kind == _VENDOR:
         experimenter, kind, code, data = _WORD.unpack_from(data)[0], code, 0, data[_WORD.size :]
     members["type"], members["code"], members["experimenter"] = latest_numbers((kind, code, experimenter), version)

@@ -19,7 +19,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-_FIRST_ENTRY, _TYPE_AND_LENGTH = 16, 4
+_FIRST_ENTRY = 16
+_TYPE_AND_LENGTH = 4
 _HEAD, _HEAD15 = Struct(">HB9x5H2xQ16x2xH"), Struct(">H2xBx5HQ2xH")
 """The fields of an entry, up to the length of its match."""
 
@@ -56,7 +57,8 @@ class FlowEntry(Value, frozen=True, gc=False):
 
 def flow_entries(reply: bytes) -> Iterator[FlowEntry]:
     """The flows of one part of a reply. Raises `OpenFlowError` if their lengths do not fit."""
-    version, at = reply[0], _FIRST_ENTRY
+    version = reply[0]
+    at = _FIRST_ENTRY
     head = _HEAD15 if version == OF15 else _HEAD
     while at < len(reply):
         try:

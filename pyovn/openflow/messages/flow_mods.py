@@ -98,7 +98,8 @@ def _write(members: Members, version: int) -> None:
 
 def _read_cookie10(members: Members, version: int) -> None:
     """Interpret OpenFlow 1.0's cookie field as the cookie to set. All ones means that modified flows keep their cookies."""
-    cookie, is_addition = members["own_cookie"], members["command"] is FlowCommand.ADD
+    cookie = members["own_cookie"]
+    is_addition = members["command"] is FlowCommand.ADD
     if is_addition and members.get("cookie_mask"):
         raise OpenFlowError(Fault.NXBRC_NXM_INVALID, "a flow_mod that adds a flow cannot have a cookie mask")
     if members["command"] in MODIFIES and cookie != ONES64:
@@ -126,7 +127,8 @@ def encode_flow_mod(m: FlowMod, version: int, xid: int) -> bytes:
 
 _BY_NUMBER = tuple(FlowCommand)
 _USUAL = Struct(">B7xQQBBHHH12sHH2s")
-_NO_BUFFER_OR_FILTER, _OXM_MATCH = b"\xff" * 12, b"\0\1"
+_NO_BUFFER_OR_FILTER = b"\xff" * 12
+_OXM_MATCH = b"\0\1"
 
 
 def decode_usual_flow_mod(data: bytes) -> FlowMod | None:
@@ -199,8 +201,10 @@ def _exact_first(members: Members, version: int) -> None:
 
 _COMMAND = one_of(FlowCommand, Fault.OFPFMFC_BAD_COMMAND)
 _SHARED = "table:B command:B idle_timeout:H hard_timeout:H priority:H buffer_id:buffer"
-_HEAD10, _HEAD = f"own_cookie:Q {_SHARED} out_port:H flags:H", f"cookie:Q cookie_mask:Q {_SHARED} out_port:port out_group:I flags:H"
-_REST, _COOKIE10 = (INSTRUCTIONS, Derived(_read, _write)), Derived(_read_cookie10, _write_cookie10)
+_HEAD10 = f"own_cookie:Q {_SHARED} out_port:H flags:H"
+_HEAD = f"cookie:Q cookie_mask:Q {_SHARED} out_port:port out_group:I flags:H"
+_REST = (INSTRUCTIONS, Derived(_read, _write))
+_COOKIE10 = Derived(_read_cookie10, _write_cookie10)
 _QUICK: dict[str, Any] = {"quick": encode_flow_mod, "quick_read": decode_usual_flow_mod}
 declare(
     FlowMod,

@@ -30,7 +30,8 @@ class MatchPart(WirePart):
     """A standard match: a fixed structure in OpenFlow 1.0 and 1.1, and OXM in later versions. See `decode_fields` for `loose`."""
 
     def __init__(self, name: str = "match", *, loose: bool = False) -> None:
-        self.name, self._loose = name, loose
+        self.name = name
+        self._loose = loose
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if version == OF10 or data[at : at + 2] == b"\0\0":
@@ -56,7 +57,8 @@ def nxm(name: str = "match", *, loose: bool = False) -> CodedPart:
     )
 
 
-_COOKIE, _MASKED_COOKIE = bytes.fromhex("00013c08"), bytes.fromhex("00013d10")
+_COOKIE = bytes.fromhex("00013c08")
+_MASKED_COOKIE = bytes.fromhex("00013d10")
 
 
 def split_cookie(data: bytes) -> tuple[bytes, int, int]:
@@ -65,7 +67,8 @@ def split_cookie(data: bytes) -> tuple[bytes, int, int]:
     while at + 4 <= len(data):
         end = at + 4 + data[at + 3]
         if data[at : at + 4] in (_COOKIE, _MASKED_COOKIE) and end <= len(data):
-            cookie, mask = int.from_bytes(data[at + 4 : at + 12]), int.from_bytes(data[at + 12 : end] or b"\xff" * 8)
+            cookie = int.from_bytes(data[at + 4 : at + 12])
+            mask = int.from_bytes(data[at + 12 : end] or b"\xff" * 8)
             if cookie & ~mask:
                 raise OpenFlowError(Fault.OFPBMC_BAD_WILDCARDS, "the cookie has bits outside its mask")
             return data[:at] + data[end:], cookie, mask
@@ -102,7 +105,8 @@ class OxsCounters(WirePart):
         if size < 4 or at + size + -size % 8 > len(data):
             raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad OXS statistics length {size}, with {len(data) - at} bytes left")
         members.update(packets=ONES64, bytes=ONES64, flows=ONES32)
-        counters, offset = data[at : at + size], 4
+        counters = data[at : at + size]
+        offset = 4
         while offset < size:
             if part := self._parts.get(counters[offset : offset + 4]):
                 part.read(counters, offset + 4, version, members)

@@ -154,7 +154,9 @@ def _flows(*parts: str | WirePart, quick: Callable[[FlowStats, int], bytes] | No
     return CodedPart("flows", layout.read_all, lambda flows, version: b"".join([write(flow, version) for flow in flows]))
 
 
-_QUICK, _QUICK15, _QUICK_COUNTERS = Struct(">HBxII6H3Q"), Struct(">H2xBx5HQ"), Struct(">6I4xIQIQ4x")
+_QUICK = Struct(">HBxII6H3Q")
+_QUICK15 = Struct(">H2xBx5HQ")
+_QUICK_COUNTERS = Struct(">6I4xIQIQ4x")
 
 
 def _encode(m: FlowStats, version: int) -> bytes:
@@ -162,7 +164,8 @@ def _encode(m: FlowStats, version: int) -> bytes:
         match = encode_fields(m.match, OF10)
         own = len(match), _AGE[1](m.idle_s), _AGE[1](m.hard_s)
     else:
-        match, own = encode_match(m.match, version), (m.flags, m.importance if version == OF14 else 0, 0)
+        match = encode_match(m.match, version)
+        own = (m.flags, m.importance if version == OF14 else 0, 0)
     body = match + bytes(-len(match) % 8) + encode_instructions(m.actions, version)
     return _QUICK.pack(
         _QUICK.size + len(body), m.table, m.duration_s, m.duration_ns, m.priority, m.idle_timeout, m.hard_timeout, *own, m.cookie,
@@ -181,7 +184,8 @@ def _encode15(m: FlowStats, version: int) -> bytes:
 
 
 _AGE: Conversion = (lambda age: age - 1 if age else None, lambda seconds: 0 if seconds is None else min(seconds + 1, 0xFFFF))
-_TIMES, _COUNTS = "duration_s:I duration_ns:I priority:H idle_timeout:H hard_timeout:H", "cookie:Q packets:Q bytes:Q"
+_TIMES = "duration_s:I duration_ns:I priority:H idle_timeout:H hard_timeout:H"
+_COUNTS = "cookie:Q packets:Q bytes:Q"
 _HEAD = f"length:H table:B x {_TIMES}"
 _HEAD10 = f"{_HEAD} match_len:H idle_s:H hard_s:H {_COUNTS}"
 _HEAD15 = "length:H 2x table:B x priority:H idle_timeout:H hard_timeout:H flags:H importance:H cookie:Q"

@@ -47,7 +47,9 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 GROUP_TYPES = ("all", "select", "indirect", "ff")
-BUCKET_FIRST, BUCKET_LAST, BUCKET_ALL = 0xFFFFFFFD, 0xFFFFFFFE, 0xFFFFFFFF
+BUCKET_FIRST = 0xFFFFFFFD
+BUCKET_LAST = 0xFFFFFFFE
+BUCKET_ALL = 0xFFFFFFFF
 BUCKET_NAMES = {BUCKET_FIRST: "first", BUCKET_LAST: "last", BUCKET_ALL: "all"}
 _NETRONOME_SELECTION, _FORMER_SELECTION = bytes.fromhex("0000154d 00000001"), bytes.fromhex("00001540 00000001")
 """The experimenter id and type of the selection method property. Open vSwitch 2.4 sent `_FORMER_SELECTION`, which is still accepted."""
@@ -164,7 +166,8 @@ def _bucket15(absent: Mapping[str, int]) -> WireLayout:
     return WireLayout(Bucket, "length:H actions_len:H bucket_id:I", implied(weight=1), actions, properties)
 
 
-_WEIGHED, _UNWEIGHED = _bucket15({}), _bucket15({"weight": 0})
+_WEIGHED = _bucket15({})
+_UNWEIGHED = _bucket15({"weight": 0})
 
 
 def _read_buckets(members: Members, version: int) -> None:
@@ -262,7 +265,8 @@ def _features(m: GroupFeaturesReply, how: Printing) -> str:
     )
 
 
-_COMMAND, _TYPE = one_of(GroupCommand, Fault.OFPGMFC_BAD_COMMAND), one_of(GroupType, Fault.OFPGMFC_BAD_TYPE)
+_COMMAND = one_of(GroupCommand, Fault.OFPGMFC_BAD_COMMAND)
+_TYPE = one_of(GroupType, Fault.OFPGMFC_BAD_TYPE)
 _BUCKET11 = WireLayout(Bucket, "length:H weight:H watch_port:port watch_group:I 4x", CodedPart("actions", decode_actions, encode_actions))
 _BUCKETS15 = (
     raw("buckets", "buckets_len"),

@@ -17,7 +17,8 @@ ALL_METERS = 0xFFFFFFFF
 METER_NAMES = {0xFFFFFFFD: "slowpath", 0xFFFFFFFE: "controller", ALL_METERS: "all"}
 METER_FLAGS = ("kbps", "pktps", "burst", "stats")
 BAND_TYPES = ("", "drop", "dscp_remark")
-DROP_BAND, REMARK_BAND = 1, 2
+DROP_BAND = 1
+REMARK_BAND = 2
 
 
 class MeterCommand(IntEnum):

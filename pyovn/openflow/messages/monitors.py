@@ -222,7 +222,9 @@ def _removed_form(name: str, versions: str, number: int, *parts: str | WirePart,
     return WireForm(name, versions, number, *parts, Derived(write=_write_reason), reason=reason, table=table)
 
 
-_WHY, _TIMES, _COUNTS = "cookie:Q priority:H reason:B", "duration_s:I duration_ns:I idle_timeout:H", "packets:Q bytes:Q"
+_WHY = "cookie:Q priority:H reason:B"
+_TIMES = "duration_s:I duration_ns:I idle_timeout:H"
+_COUNTS = "packets:Q bytes:Q"
 _FROM_ONE: Conversion = (lambda number: (number - 1) % 256, lambda table: (table + 1) % 256)
 declare(
     FlowRemoved,

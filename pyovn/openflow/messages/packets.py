@@ -131,7 +131,9 @@ def _frame(data: bytes, how: Printing) -> str:
 
 
 def _in(m: PacketIn, how: Printing) -> str:
-    table, size, total = format_table(m.table, how.names), len(m.data), m.total_len or len(m.data)
+    table = format_table(m.table, how.names)
+    size = len(m.data)
+    total = m.total_len or len(m.data)
     text = ("" if table == "0" else f" table_id={table}") + ("" if m.cookie == NO_COOKIE else f" cookie={m.cookie:#x}")
     text += f" total_len={total} {format_match(m.metadata, names=how.names)} (via {name_or_number(m.reason, PACKET_IN_REASONS)})"
     if m.buffer_id is None:
@@ -160,7 +162,8 @@ _PROPERTIES = PropertyList(
     {"total_len": None, "buffer_id": None, "cookie": NO_COOKIE, "userdata": None, "continuation": b""},
 )  # fmt: skip
 _IN2 = (_PROPERTIES, Derived(_read_in, _write_reason))
-_HEAD, _METADATA = "buffer_id:buffer total_len:H reason:B table:B", MatchPart("metadata", loose=True)
+_HEAD = "buffer_id:buffer total_len:H reason:B table:B"
+_METADATA = MatchPart("metadata", loose=True)
 _FRAME = (raw("data"), Derived(_read_in, _write_in))
 declare(
     PacketIn,

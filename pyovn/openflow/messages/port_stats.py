@@ -26,7 +26,8 @@ _RFC2819_NAMES = (
     *(f"{side} {size}_packets" for side in ("rx", "tx") for size in _SIZES), "tx multicast_packets", "rx broadcast_packets",
     "tx broadcast_packets", "rx undersized_errors", "rx oversize_errors", "rx rx_fragmented_errors", "rx rx_jabber_errors",
 )  # fmt: skip
-_RFC2819_COUNTERS, _COUNTER = Struct(">12x21Q"), Struct(">Q")
+_RFC2819_COUNTERS = Struct(">12x21Q")
+_COUNTER = Struct(">Q")
 
 
 class PortStatsRequest(Message, frozen=True):

@@ -94,7 +94,8 @@ class PortDescReply(Message, frozen=True):
 
 _FEATURES10: Conversion = (lambda bits: bits & 0x7F | (bits & 0xF80) << 4, lambda bits: bits & 0x7F | bits >> 4 & 0xF80)
 """Converts port feature bits between OpenFlow 1.0 and later versions, which inserted four bits after 10GB-FD."""
-_CONFIG11, _STATE11 = only(0x65), only(0x7)
+_CONFIG11 = only(0x65)
+_STATE11 = only(0x7)
 _FOUR = "current:I advertised:I supported:I peer:I"
 _ETHERNET = f"{_FOUR} current_speed_kbps:I max_speed_kbps:I"
 PORT10 = WireLayout(
@@ -123,9 +124,11 @@ def _port(port: PortDesc, version: int) -> Iterator[str]:
     for kind in ("current", "advertised", "supported", "peer"):
         if features := getattr(port, kind):
             yield f"     {kind + ':':12}{format_bits(features, _FEATURES)}\n"
-    now, maximum = port.current_speed_kbps // 1000, port.max_speed_kbps // 1000
+    now = port.current_speed_kbps // 1000
+    maximum = port.max_speed_kbps // 1000
     if version == OF10:
-        now, maximum = _fastest(port.current), _fastest(port.supported)
+        now = _fastest(port.current)
+        maximum = _fastest(port.supported)
     yield f"     speed: {now} Mbps now, {maximum} Mbps max\n"
 
 

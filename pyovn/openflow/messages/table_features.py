@@ -94,7 +94,8 @@ def _everything(table: int, version: int) -> tuple[int, ...]:
     """The `TableStats.abilities` of a table that supports all fields, actions and instructions."""
     if version == OF10:
         return (0x3FFFFF,)
-    actions, instructions = all_action_bits(version), 0x3E if table < LAST_TABLE else 0x3C
+    actions = all_action_bits(version)
+    instructions = 0x3E if table < LAST_TABLE else 0x3C
     if version == OF11:
         return (0xFBFF, 0xFBFF, instructions, actions, actions)
     fields = sum(1 << bit for bit in _FIELDS12)
@@ -123,7 +124,8 @@ def full_properties(table: int, version: int) -> tuple[tuple[int, bytes], ...]:
     """The properties of a table that supports all instructions, actions and fields of this codec."""
     if version not in _shared:
         headers = [(field, header) for field in ALL_FIELDS if (header := field.oxm or field.nxm)]
-        actions, writable = _ids(action_types(version).values()), b"".join(header.exact for field, header in headers if field.writable)
+        actions = _ids(action_types(version).values())
+        writable = b"".join(header.exact for field, header in headers if field.writable)
         _shared[version] = {
             _WRITE_ACTIONS: actions, _APPLY_ACTIONS: actions,
             _MATCH: b"".join(header.masked if field.maskable else header.exact for field, header in headers),
@@ -175,7 +177,8 @@ def _bits(ids: bytes) -> int:
 
 def _listed_fields(headers: bytes) -> tuple[frozenset[Field], frozenset[Field]]:
     """Decode a list of OXM headers. Returns the known fields, and the subset whose headers have a mask."""
-    fields, at = {}, 0
+    fields = {}
+    at = 0
     while at < len(headers):
         field, has_mask, _, at = read_header(headers, at)
         if field:
@@ -199,7 +202,8 @@ def _of_features(table: TableFeatures, version: int, known: dict[bytes, tuple[fr
 
     capabilities = {"eviction": EVICTION, "vacancy events": VACANCY_EVENTS} if version >= OF14 else {}
     settings = (f"{name}: {'' if table.config & bit else 'not '}supported" for name, bit in capabilities.items())
-    (matched, masked), (wildcarded, _) = fields(_MATCH), fields(_WILDCARDS)
+    matched, masked = fields(_MATCH)
+    wildcarded, _ = fields(_WILDCARDS)
     lines = _lines((table.metadata_match, table.metadata_write), settings, table.max_entries)
     return TableAbilities(lines, flows(0), flows(1), matched | wildcarded, wildcarded | masked, masked)
 
@@ -218,7 +222,8 @@ def _stats(m: TableStatsReply, how: Printing) -> str:
     )
 
 
-_COUNTS, _ABILITIES = "active:I lookups:Q matched:Q", Derived(_read_abilities, _write_abilities)
+_COUNTS = "active:I lookups:Q matched:Q"
+_ABILITIES = Derived(_read_abilities, _write_abilities)
 _STATS = {
     "1.0": WireLayout(TableStats, "table:B 3x name:32s abilities:1I max_entries:I", _COUNTS, _ABILITIES),
     "1.1": WireLayout(TableStats, "table:B 7x name:32s abilities:5I miss:I max_entries:I", _COUNTS, _ABILITIES),

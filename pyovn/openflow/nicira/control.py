@@ -25,8 +25,19 @@ from pyovn.openflow.actions.registry import decode_actions, decodes_nicira, enco
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.versions import OF12
 
-RESUBMIT, SET_TUNNEL, POP_QUEUE, NOTE, SET_TUNNEL64, RESUBMIT_TABLE, EXIT, FIN_TIMEOUT, WRITE_METADATA = 1, 2, 5, 8, 9, 14, 17, 19, 22
-CONJUNCTION, OUTPUT_TRUNC, CLONE, RESUBMIT_TABLE_CT = 34, 39, 42, 44
+RESUBMIT = 1
+SET_TUNNEL = 2
+POP_QUEUE = 5
+NOTE = 8
+SET_TUNNEL64 = 9
+RESUBMIT_TABLE = 14
+EXIT = 17
+FIN_TIMEOUT = 19
+WRITE_METADATA = 22
+CONJUNCTION = 34
+OUTPUT_TRUNC = 39
+CLONE = 42
+RESUBMIT_TABLE_CT = 44
 
 _RESUBMIT = Struct(">HHIHHB3x")
 _CONJUNCTION = Struct(">BBI")

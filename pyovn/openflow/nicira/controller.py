@@ -13,7 +13,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-CONTROLLER, CONTROLLER2 = 20, 37
+CONTROLLER = 20
+CONTROLLER2 = 37
 MAX_LEN, CONTROLLER_ID, REASON, USERDATA, PAUSE, METER_ID = range(6)
 """Properties of NXAST_CONTROLLER2."""
 ACTION = 1
@@ -59,7 +60,8 @@ def _decode2(data: bytes, version: int) -> Action:
     if any(data[10:16]):
         raise OpenFlowError(Fault.NXBRC_MUST_BE_ZERO, "controller action has nonzero padding")
     numbers: dict[int, int] = {}
-    userdata, pause = b"", False
+    userdata = b""
+    pause = False
     for kind, payload in read_properties(data[16:]):
         if kind in _WIDTHS:
             if len(payload) != _WIDTHS[kind]:

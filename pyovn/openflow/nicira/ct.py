@@ -16,9 +16,16 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-CT, NAT, CT_CLEAR = 35, 36, 43
-_COMMIT, _FORCE = 1, 2
-_SRC, _DST, _PERSISTENT, _HASH, _RANDOM = 1, 2, 4, 8, 16
+CT = 35
+NAT = 36
+CT_CLEAR = 43
+_COMMIT = 1
+_FORCE = 2
+_SRC = 1
+_DST = 2
+_PERSISTENT = 4
+_HASH = 8
+_RANDOM = 16
 _PRESENT = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
 """The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6 address and port."""
 
@@ -30,9 +37,11 @@ _NAT = Struct(">2xHH")
 def _encode_ct(action: Ct, version: int) -> bytes:
     flags = (_COMMIT if action.commit else 0) | (_FORCE if action.force else 0)
     if isinstance(action.zone, Subfield):
-        header, zone = int.from_bytes(header_of_32_bits(action.zone.field), "big"), pack_range(action.zone)
+        header = int.from_bytes(header_of_32_bits(action.zone.field), "big")
+        zone = pack_range(action.zone)
     else:
-        header, zone = 0, action.zone
+        header = 0
+        zone = action.zone
     return nicira(CT, _CT.pack(flags, header, zone, action.table, action.alg) + encode_actions(action.actions, version))
 
 
@@ -62,7 +71,8 @@ def _decode_ct_clear(data: bytes, version: int) -> Action:
 def _encode_nat(action: Nat, version: int) -> bytes:
     flags = {"": 0, "src": _SRC, "dst": _DST}[action.kind]
     flags |= (_PERSISTENT if action.persistent else 0) | (_HASH if action.hash else 0) | (_RANDOM if action.random else 0)
-    present, body = 0, b""
+    present = 0
+    body = b""
     for bit, payload in _range(action):
         present |= bit
         body += payload
@@ -87,7 +97,8 @@ def _decode_nat(data: bytes, version: int) -> Action:
     flags, present = _NAT.unpack_from(data, 10)
     if (flags & _SRC and flags & _DST) or flags > 31:
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"invalid nat flags {flags:#x}")
-    at, parts = 16, {}
+    at = 16
+    parts = {}
     for bit, size in _PRESENT:
         if present & bit:
             parts[bit] = int.from_bytes(data[at : at + size], "big")

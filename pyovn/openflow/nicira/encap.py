@@ -10,7 +10,8 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.text.action_text import syntax
 from pyovn.openflow.text.tokens import parse_number
 
-ENCAP, DECAP = 46, 47
+ENCAP = 46
+DECAP = 47
 _NAMES = {packet_type: name for name, packet_type in ENCAPSULATIONS.items()}
 
 

@@ -10,7 +10,8 @@ from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Subfield
 from pyovn.openflow.wire.subfield import header_of_32_bits, make_subfield, nxm_header, read_field
 
-LEARN, LEARN2 = 16, 45
+LEARN = 16
+LEARN2 = 45
 WRITE_RESULT = 4
 """The flag of `Learn` that makes the switch write a success bit to the `result` field."""
 
@@ -18,7 +19,9 @@ _HEAD = Struct(">HHHQHBxHH")
 _HEAD2 = Struct(">IH2x")
 _SHORT = Struct(">H")
 _IMMEDIATE = 1 << 13
-_MATCH, _LOAD, _OUTPUT = 0 << 11, 1 << 11, 2 << 11
+_MATCH = 0 << 11
+_LOAD = 1 << 11
+_OUTPUT = 2 << 11
 _BITS = 0x7FF
 
 Spec = LearnMatch | LearnLoad | LearnOutput
@@ -56,7 +59,9 @@ def _encode_bits(subfield: Subfield) -> bytes:
 @decodes_nicira(LEARN, LEARN2)
 def _decode(data: bytes, version: int) -> Action:
     idle, hard, priority, cookie, flags, table, fin_idle, fin_hard = _HEAD.unpack_from(data, 10)
-    at, limit, result = 32, 0, None
+    at = 32
+    limit = 0
+    result = None
     if int.from_bytes(data[8:10], "big") == LEARN2:
         limit, offset = _HEAD2.unpack_from(data, at)
         at += 8
@@ -84,7 +89,8 @@ def _decode_specs(data: bytes, at: int) -> tuple[Spec, ...]:
 
 
 def _decode_spec(data: bytes, at: int, word: int) -> tuple[Spec, int]:
-    bits, kind = word & _BITS, word & (3 << 11)
+    bits = word & _BITS
+    kind = word & (3 << 11)
     source: Subfield | int
     if word & _IMMEDIATE:
         size = (bits + 15) // 16 * 2

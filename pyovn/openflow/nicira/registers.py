@@ -84,7 +84,8 @@ def encode_entry(field: Field, header: Header, value: int, mask: int) -> bytes:
     """Encode the value and mask that an action writes to a field, in the format of a match entry. A tunnel option is encoded without
     its leading zero bytes.
     """
-    size, is_whole = header.size, mask == field.full
+    size = header.size
+    is_whole = mask == field.full
     head = header.exact if is_whole else header.masked
     if size == 124:
         size = ((value if is_whole else mask).bit_length() + 7) // 8 or 1
@@ -188,7 +189,8 @@ def _decode_check_pkt_larger(data: bytes, version: int) -> Action:
 
 @encodes(Multipath)
 def _encode_multipath(action: Multipath, version: int) -> bytes:
-    fields, algorithm = _index(HASH_FIELDS, action.fields), _index(LINK_ALGORITHMS, action.algorithm)
+    fields = _index(HASH_FIELDS, action.fields)
+    algorithm = _index(LINK_ALGORITHMS, action.algorithm)
     target = header_of_32_bits(action.target.field)
     body = _MULTIPATH.pack(fields, action.basis, algorithm, action.links - 1, action.arg, pack_range(action.target), 0)
     return nicira(MULTIPATH, body[:-4] + target)
@@ -197,13 +199,15 @@ def _encode_multipath(action: Multipath, version: int) -> bytes:
 @decodes_nicira(MULTIPATH)
 def _decode_multipath(data: bytes, version: int) -> Action:
     fields, basis, algorithm, links, arg, packed, header = _MULTIPATH.unpack_from(data, 10)
-    name, way = _name(HASH_FIELDS, fields), _name(LINK_ALGORITHMS, algorithm)
+    name = _name(HASH_FIELDS, fields)
+    way = _name(LINK_ALGORITHMS, algorithm)
     return Multipath(name, basis, way, links + 1, arg, subfield_of(header, packed))
 
 
 @encodes(Bundle)
 def _encode_bundle(action: Bundle, version: int) -> bytes:
-    algorithm, fields = _index(MEMBER_ALGORITHMS, action.algorithm), _index(HASH_FIELDS, action.fields)
+    algorithm = _index(MEMBER_ALGORITHMS, action.algorithm)
+    fields = _index(HASH_FIELDS, action.fields)
     packed = pack_range(action.target) if action.target else 0
     target = nxm_header(action.target.field).value if action.target else 0
     body = _BUNDLE.pack(algorithm, fields, action.basis, _IN_PORT_HEADER, len(action.members), packed, target)

@@ -10,7 +10,10 @@ from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.fields import Subfield
 from pyovn.openflow.wire.subfield import header_of_32_bits, pack_range, subfield_of
 
-SAMPLE, SAMPLE2, SAMPLE3, SAMPLE4 = 29, 38, 41, 51
+SAMPLE = 29
+SAMPLE2 = 38
+SAMPLE3 = 41
+SAMPLE4 = 51
 _OLD = Struct(">HIII")
 _PORT = Struct(">HB5x")
 _NEW = Struct(">HIIIIIHB5x")
@@ -18,7 +21,8 @@ _NEW = Struct(">HIIIIIHB5x")
 
 @encodes(Sample)
 def _encode(action: Sample, version: int) -> bytes:
-    domain, point = action.obs_domain_id, action.obs_point_id
+    domain = action.obs_domain_id
+    point = action.obs_point_id
     if isinstance(domain, Subfield) or isinstance(point, Subfield):
         body = _NEW.pack(
             action.probability, action.collector_set_id, *_source(domain), *_source(point), action.sampling_port, action.direction

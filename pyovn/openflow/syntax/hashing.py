@@ -26,7 +26,8 @@ def _chosen(word: str, choices: Sequence[str], what: str, whole: str) -> str:
 def _multipath(text: str, names: Names) -> Action:
     parts = text.replace(",", " ").split()
     require(len(parts) == 6, f"{text}: not enough arguments to multipath action")
-    fields, algorithm = _chosen(parts[0], HASH_FIELDS, "fields", text), _chosen(parts[2], LINK_ALGORITHMS, "algorithm", text)
+    fields = _chosen(parts[0], HASH_FIELDS, "fields", text)
+    algorithm = _chosen(parts[2], LINK_ALGORITHMS, "algorithm", text)
     links = parse_number(parts[3])
     require(1 <= links <= 1 << 16, f"{text}: n_links {links} is not in valid range 1 to 65536")
     target = parse_short_subfield(parts[5], text)
@@ -41,7 +42,8 @@ def _bundle(text: str, names: Names, *, loads: bool = False) -> Action:
     require(len(parts) >= 5 + loads, f"{text}: not enough arguments to bundle action")
     require(parts[4 + loads] in ("members", "slaves"), f"{text}: missing member delimiter, expected `members', got `{parts[4 + loads]}'")
     numbers = tuple(parse_port(member, names, "{}: bad port number") for _, member in split_list(members.strip("[ ]")))
-    fields, algorithm = _chosen(parts[0], HASH_FIELDS, "fields", text), _chosen(parts[2], MEMBER_ALGORITHMS, "algorithm", text)
+    fields = _chosen(parts[0], HASH_FIELDS, "fields", text)
+    algorithm = _chosen(parts[2], MEMBER_ALGORITHMS, "algorithm", text)
     _chosen(parts[3], ["ofport"], "member_type", text)
     return Bundle(fields, parse_number(parts[1], 16, "basis"), algorithm, numbers, parse_short_subfield(parts[4], text) if loads else None)
 

@@ -47,10 +47,12 @@ _CT = Keywords(
 
 
 def _show_ct(action: Ct, names: Names) -> str:
-    parts, inside = list(_CT.parts(action, names)), action.actions
+    parts = list(_CT.parts(action, names))
+    inside = action.actions
     last = [parts.pop()] if action.alg else []
     if inside and isinstance(inside[0], Nat):
-        parts, inside = [*parts, _show_nat(inside[0], names)], inside[1:]
+        parts = [*parts, _show_nat(inside[0], names)]
+        inside = inside[1:]
     if inside:
         parts.append(f"exec({format_actions(inside, names)})")
     return f"ct({','.join(parts + last)})"

@@ -78,7 +78,9 @@ class Keywords:
     """
 
     def __init__(self, usual: Value, error: str, *keywords: Keyword, always: int = 0) -> None:
-        self._usual, self._error, self._always = usual, error, always
+        self._usual = usual
+        self._error = error
+        self._always = always
         self.by_word = {keyword.word: keyword for keyword in keywords}
 
     def parts(self, action: Value, names: Names) -> Iterator[str]:

@@ -26,7 +26,8 @@ def colored(text: str, setting: str = "") -> str:
     opened: list[str] = []
 
     def paint(token: re.Match[str]) -> str:
-        word, mark = token[1] or token[2] or "", token[3] or token[4]
+        word = token[1] or token[2] or ""
+        mark = token[3] or token[4]
         kind = _KINDS.get(word, "pm" if mark else "")
         if mark == "(":
             kind = "le" if word == "learn" else "pr" if word else ""

@@ -35,9 +35,12 @@ if TYPE_CHECKING:
     Conditions = tuple[tuple[int, str], ...]
     """The formatted conditions of a match, as (sort key, text). The sort key gives the order in which conditions are printed."""
 
-_NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
-_HEAD15, _COUNTERS15 = Struct(">H2xBxH8sQ2xH"), Struct(">II8sII4xIQIQ4x")
-_TWO_WORDS, _FOUR_SHORTS = Struct(">II"), Struct(">4H")
+_NICIRA = Struct(">HBx8sH4sHHHQQQ")
+_STANDARD = Struct(">HBx8sH8s2xQQQ2xH")
+_HEAD15 = Struct(">H2xBxH8sQ2xH")
+_COUNTERS15 = Struct(">II8sII4xIQIQ4x")
+_TWO_WORDS = Struct(">II")
+_FOUR_SHORTS = Struct(">4H")
 _TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
 """The slots (indexes into `PacketFields`) whose match entries cannot be formatted one at a time, because their text depends on other
 entries or on port names.
@@ -60,7 +63,8 @@ def _reader(header: bytes) -> Callable[[bytes], Conditions]:
         return lambda entry: ()
     fields = [field] if field.parts == 1 else [FIELDS[f"reg{field.slot - slot.REG0 + part}"] for part in range(field.parts)]
     places = [(start + 4 * part, each.size, each.full, *condition_style(each)) for part, each in enumerate(fields)]
-    number, to_mask = int.from_bytes, field.size
+    number = int.from_bytes
+    to_mask = field.size
     if field.parts == 1 and not has_mask:
         full, rank, label, show = places[0][2:]
         if show:
@@ -81,7 +85,9 @@ class FlowPrinter:
     """Prints the messages of a flow statistics reply for one OpenFlow version, with caches that last across messages."""
 
     def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
-        self._version, self._names, self._stats = version, names, stats
+        self._version = version
+        self._names = names
+        self._stats = stats
         self._entries: dict[bytes, Conditions] = {}
         self._readers, self._lists = Memo(_reader), Memo(self._list)
         self._together = Memo(lambda key: self._conditions(*key))
@@ -115,26 +121,34 @@ class FlowPrinter:
                 yield from (f" {format_flow_stats(flow, self._names, stats=self._stats)}\n" for flow in reply.flows)
 
     def _lines(self, data: bytes, at: int) -> Iterator[str]:
-        version, stats, end = self._version, self._stats, len(data)
+        version = self._version
+        stats = self._stats
+        end = len(data)
         while at < end:
             if version == OF10:
                 size, table, duration, priority, settings, length, idle, hard, cookie, packets, octets = _NICIRA.unpack_from(data, at)
-                first, last, ages = at + 48, at + 48 + length, f"idle_age={idle - 1}, " if idle else ""
+                first = at + 48
+                last = at + 48 + length
+                ages = f"idle_age={idle - 1}, " if idle else ""
                 if hard and hard - 1 != int.from_bytes(duration[:4]):
                     ages += f"hard_age={hard - 1}, "
             elif version < OF15:
                 size, table, duration, priority, settings, cookie, packets, octets, length = _STANDARD.unpack_from(data, at)
-                first, last, ages = at + 52, at + 48 + length, ""
+                first = at + 52
+                last = at + 48 + length
+                ages = ""
             else:
                 size, table, priority, settings, cookie, length = _HEAD15.unpack_from(data, at)
-                first, last = at + 28, at + 24 + length
+                first = at + 28
+                last = at + 24 + length
             rest = last + -length % 8
             if version == OF15:
                 counters = _COUNTERS15.unpack_from(data, rest)
                 if counters[:1] + counters[1::2] != USUAL_COUNTERS:
                     raise _Unusual
                 duration, idle, packets, octets = counters[2::2]
-                rest, ages = rest + _COUNTERS15.size, f"idle_age={idle}, "
+                rest = rest + _COUNTERS15.size
+                ages = f"idle_age={idle}, "
             at += size
             if not first <= last <= rest <= at <= end or packets | octets == ONES64:
                 raise _Unusual
@@ -143,11 +157,13 @@ class FlowPrinter:
                 counts = f"n_packets={packets}, n_bytes={octets}" if packets or octets else "n_packets=0, n_bytes=0"
                 head = f"cookie={hex(cookie)}, duration={self._durations[duration]}, table={table}, {counts}, "
             else:
-                head, ages = (f"cookie={cookie:#x}, " if cookie else "") + ("" if table == "0" else f"table={table}, "), ""
+                head = (f"cookie={cookie:#x}, " if cookie else "") + ("" if table == "0" else f"table={table}, ")
+                ages = ""
             yield f" {head}{self._settings[settings]}{ages}{self._match(data, first, last, priority)}actions={self._lists[data[rest:at]]}\n"
 
     def _match(self, data: bytes, at: int, last: int, priority: int) -> str:
-        known, together = self._entries, b""
+        known = self._entries
+        together = b""
         parts: list[tuple[int, str]] = []
         while at < last:
             entry = data[at : (at := at + 4 + data[at + 3])]
@@ -167,7 +183,10 @@ class FlowPrinter:
         return found if priority == DEFAULT_PRIORITY else ((0, f"priority={priority}"), *found)
 
     def _list(self, data: bytes) -> str:
-        at, last, known, found = 0 if self._version == OF10 else 8, len(data), self._actions, []
+        at = 0 if self._version == OF10 else 8
+        last = len(data)
+        known = self._actions
+        found = []
         if at and data[:4] != _APPLY_ACTIONS + last.to_bytes(2):
             return format_actions(decode_instructions(data, self._version), self._names)
         while at < last:

@@ -10,8 +10,15 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-PLAIN10, PLAIN10_TABLES, NXM10, NXM10_TABLES, FORMAT11 = 1, 2, 4, 8, 16
-PLAIN, NXM, OXM, ANY_FORMAT = 3, 12, 0x1E0, 0x1FF
+PLAIN10 = 1
+PLAIN10_TABLES = 2
+NXM10 = 4
+NXM10_TABLES = 8
+FORMAT11 = 16
+PLAIN = 3
+NXM = 12
+OXM = 0x1E0
+ANY_FORMAT = 0x1FF
 WITH_TABLES = ANY_FORMAT & ~(PLAIN10 | NXM10)
 """The flow formats in which a flow_mod can specify a table."""
 _NAMES = {
@@ -48,7 +55,8 @@ def name_formats(formats: int) -> str:
 
 def parse_formats(text: str) -> int:
     """The inverse of `name_formats`; ValueError for an unknown name."""
-    known, formats = {name.lower(): bits for name, bits in _NAMES.items()}, 0
+    known = {name.lower(): bits for name, bits in _NAMES.items()}
+    formats = 0
     for name in text.split(","):
         if name.lower() not in known:
             raise ValueError(f"{name}: unknown flow protocol")

@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 FLOW_COMMANDS = {command.name.lower(): command for command in FlowCommand}
 """The command keywords that can start a line in a file of flows."""
 _IGNORED = ("duration", "n_packets", "n_bytes", "idle_age", "hard_age", "no_readonly_table", "allow_hidden_fields")
-_CHANGING, _SELECTING = ("priority", "idle_timeout", "hard_timeout", *FLOW_FLAGS), ("out_port", "out_group")
+_CHANGING = ("priority", "idle_timeout", "hard_timeout", *FLOW_FLAGS)
+_SELECTING = ("out_port", "out_group")
 _KEYS = {
     FlowCommand.ADD: (*_CHANGING, "importance"), FlowCommand.MODIFY: _CHANGING, FlowCommand.MODIFY_STRICT: _CHANGING,
     FlowCommand.DELETE: _SELECTING, FlowCommand.DELETE_STRICT: (*_SELECTING, "priority"),
@@ -55,7 +56,8 @@ _ACTIONS_SINCE: dict[type, int] = {PushVlan: OF11, ClearActions: OF11, WriteActi
 
 def match_formats(match: Match) -> int:
     """The formats that can express a match."""
-    formats, is_ipv6 = ANY_FORMAT, match.at(slot.ETH_TYPE) == ETH_IPV6
+    formats = ANY_FORMAT
+    is_ipv6 = match.at(slot.ETH_TYPE) == ETH_IPV6
     for at, value, mask in match.terms:
         if at in (slot.SKB_PRIORITY, slot.TUN_TOS, slot.TUN_TTL):
             return 0
@@ -118,7 +120,9 @@ class _FlowReader:
     """Collects the match and the settings before a flow's actions."""
 
     def __init__(self, command: FlowCommand, names: Names) -> None:
-        self.command, self.names, self.formats = command, names, ANY_FORMAT
+        self.command = command
+        self.names = names
+        self.formats = ANY_FORMAT
         self.slots: dict[int, tuple[int, int]] = {}
         self.settings: dict[str, Any] = {}
 
@@ -170,7 +174,8 @@ def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str
     """Like `_read_head`, but joins the cached meanings of the words. None if a word is invalid, has a name, or affects another word."""
     if "(" in head or '"' in head or not head.isprintable():
         return None
-    known, formats = _WORDS[command], ANY_FORMAT
+    known = _WORDS[command]
+    formats = ANY_FORMAT
     terms: list[tuple[int, int, int]] = []
     settings: dict[str, Any] = {}
     for word in head.replace(",", " ").split():
@@ -185,7 +190,9 @@ def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str
                 return None
             settings |= own_settings
     terms.sort()
-    kept, previous, is_ipv6 = [], -1, False
+    kept = []
+    previous = -1
+    is_ipv6 = False
     for term in terms:
         at, value, mask = term
         if at == previous:
@@ -233,7 +240,8 @@ def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names =
     if tail is None:
         raise PlacedError(ValueError("must specify an action"), len(text))
     match, settings, formats = _read_head_quickly(head, command) or _read_head(head, command, names)
-    table, offset = settings.setdefault("table", ALL_TABLES), len(text) - len(tail)
+    table = settings.setdefault("table", ALL_TABLES)
+    offset = len(text) - len(tail)
     try:
         actions, usable = _read_tail((tail, table, tuple([term for term in match.terms if term[0] in CHECKED_SLOTS])), names)
         if not formats & usable:

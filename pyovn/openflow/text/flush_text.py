@@ -38,7 +38,8 @@ def parse_flush(words: Sequence[str]) -> CtFlush:
     families = {direction.pop("family") for direction in tuples if "family" in direction}
     protocols = {direction.pop("protocol") for direction in tuples if "protocol" in direction}
     original, reply = (CtTuple(**direction) for direction in tuples)
-    family, protocol = max(families, default=0), max(protocols, default=0)
+    family = max(families, default=0)
+    protocol = max(protocols, default=0)
     require(len(families) <= 1 and len(protocols) <= 1, "the two directions have different protocols")
     require(protocol in (1, 58) or not any(key.startswith("icmp") for direction in tuples for key in direction), "invalid L4 fields")
     return CtFlush(family, protocol, zone, original, reply, marks.get("mark"), marks.get("labels"))

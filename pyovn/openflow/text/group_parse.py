@@ -103,7 +103,9 @@ def parse_group(text: str, command: GroupCommand = GroupCommand.ADD, names: Name
     require(group.selection_method == "hash" or not group.selection_fields, 'fields may only be specified with "selection_method=hash"')
     require(group.selection_method or not group.selection_param, 'selection_method_param is only allowed with "selection_method"')
     require(group.type is not GroupType.INDIRECT or len(texts) <= 1, "Indirect groups can have at most one bucket.")
-    formats, buckets, offset = _WITH_BUCKET_IDS if command in BUCKET_COMMANDS or group.selection_method else ANY_FORMAT, [], len(head)
+    formats = _WITH_BUCKET_IDS if command in BUCKET_COMMANDS or group.selection_method else ANY_FORMAT
+    buckets = []
+    offset = len(head)
     for bucket_text in texts:
         try:
             buckets.append(_bucket(bucket_text, group, names))

@@ -88,8 +88,10 @@ def _condition(field: Field, value: int, mask: int, names: Names) -> tuple[int, 
 def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
     """Format all conditions of a match as (sort key, text), unsorted."""
     asked = {at: (value, mask) for at, value, mask in match.terms}
-    eth_type, protocol = asked.get(slot.ETH_TYPE, (0, 0))[0], asked.get(slot.NW_PROTO, (None, 0))[0]
-    conditions, printed = [], [slot.VLAN_TCI]
+    eth_type = asked.get(slot.ETH_TYPE, (0, 0))[0]
+    protocol = asked.get(slot.NW_PROTO, (None, 0))[0]
+    conditions = []
+    printed = [slot.VLAN_TCI]
     if word := _WORDS.get((eth_type, protocol)) or _WORDS.get((eth_type, None)):
         conditions.append((_rank("PROTOCOL"), word))
         printed += [slot.ETH_TYPE, slot.NW_PROTO] if PROTOCOLS[word][1] else [slot.ETH_TYPE]
@@ -105,7 +107,8 @@ def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
 
 def _vlan(value: int, mask: int, suffix: str) -> str:
     """Format a VLAN match as `dl_vlan` and `dl_vlan_pcp` if it requires a tag and has no partial masks, otherwise as `vlan_tci`."""
-    vid, pcp = mask & 0xFFF, mask & 0xE000
+    vid = mask & 0xFFF
+    pcp = mask & 0xE000
     if value & mask & slot.VLAN_PRESENT and vid in (0, 0xFFF) and pcp in (0, 0xE000) and vid | pcp:
         parts = (f"dl_vlan{suffix}={value & 0xFFF}" if vid else "", f"dl_vlan_pcp{suffix}={value >> 13}" if pcp else "")
         return ",".join(filter(None, parts))
@@ -138,7 +141,8 @@ def format_flow(flow: PacketFields, names: Names = None) -> str:
 
 def _headers(flow: PacketFields) -> Iterator[int]:
     """Yield the slots of the header fields that this packet's protocols have."""
-    eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
+    eth_type = flow[slot.ETH_TYPE]
+    protocol = flow[slot.NW_PROTO]
     yield from (slot.VLAN_TCI, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, *([slot.VLAN_TCI1] if flow[slot.VLAN_TCI] else []))
     if eth_type in (ETH_ARP, ETH_RARP):
         yield from (slot.NW_SRC, slot.NW_DST, slot.NW_PROTO, slot.ARP_SHA, slot.ARP_THA)
@@ -178,7 +182,8 @@ def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names:
         if field.slot in slots or field.parts > 1:
             _forget_field(slots, field)
         if field.name == "vlan_vid" and "/" in text:
-            field, mask = FIELDS["vlan_tci"], mask & 0x1FFF
+            field = FIELDS["vlan_tci"]
+            mask = mask & 0x1FFF
         ask_field(slots, field, value, 0xFFFF if field.format is Format.PORT else mask)
     return True
 
@@ -188,7 +193,8 @@ def _forget_field(slots: dict[int, tuple[int, int]], field: Field) -> None:
     whole: dict[int, tuple[int, int]] = {}
     ask_field(whole, field, 0, field.full)
     for at in whole.keys() & slots.keys():
-        (value, mask), kept = slots[at], ~whole[at][1]
+        value, mask = slots[at]
+        kept = ~whole[at][1]
         slots[at] = (value & kept, mask & kept)
 
 

@@ -118,7 +118,9 @@ def _ditto(tables: list[int]) -> str:
 
 def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str:
     """Format tables, each given as (number, name, line of counters or "", abilities). Runs of identical tables are printed as "ditto"."""
-    text, old_counters, old = "", None, TableAbilities()
+    text = ""
+    old_counters = None
+    old = TableAbilities()
     alike: list[int] = []
     for number, name, counters, new in tables:
         old = _without_goto_target(number, old)
@@ -129,5 +131,7 @@ def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str
         text += f"{_ditto(alike)}\n  table {number}" + (f' ("{name}"):' if name else ":")
         lines = ["(same features)"] if new == old != TableAbilities() else _table_lines(new, old)
         text += " ditto" if is_same else "\n" + "".join(f"    {line}\n" for line in (counters, *lines) if line)
-        alike, old_counters, old = [], counters, new
+        alike = []
+        old_counters = counters
+        old = new
     return text + _ditto(alike)

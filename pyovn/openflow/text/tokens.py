@@ -19,7 +19,11 @@ class PlacedError(ValueError):
 
 def split_list(text: str) -> list[tuple[int, str]]:
     """Split at commas and white space, except within parentheses or quotation marks. Returns (offset, part) pairs."""
-    parts, start, at, depth, is_quoted = [], 0, 0, 0, False
+    parts = []
+    start = 0
+    at = 0
+    depth = 0
+    is_quoted = False
     blanked = text.replace(",", " ")
     for word in (blanked if blanked.isprintable() else blanked.translate(_BLANKS)).split(" "):
         at += len(word) + 1
@@ -30,7 +34,8 @@ def split_list(text: str) -> list[tuple[int, str]]:
         if (depth <= 0 and not is_quoted) or at > len(text):
             if at - 1 > start:
                 parts.append((start, text[start : at - 1]))
-            start, depth = at, 0
+            start = at
+            depth = 0
     return parts
 
 

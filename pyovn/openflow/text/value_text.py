@@ -177,7 +177,8 @@ def _parse_flags(text: str, names: Mapping[int, str], full: int, kind: str) -> t
     for token in text.replace("+", " +").replace("-", " -").split():
         bit = flag(token[1:])
         require(not mask & bit, f"{token[1:]}: Each {kind} flag can be specified only once")
-        value, mask = value | (bit if token[0] == "+" else 0), mask | bit
+        value = value | (bit if token[0] == "+" else 0)
+        mask = mask | bit
     return value, mask
 
 

@@ -21,11 +21,13 @@ _NAMES = {(header.oxm_class, header.number, header.experimenter): name for name,
 
 def format_entries(data: bytes) -> str:
     """Format the entries of an encoded NXM or OXM match, which must be valid."""
-    texts, at = [], 0
+    texts = []
+    at = 0
     while at < len(data):
         _, has_mask, size, start = read_header(data, at)
         key = (int.from_bytes(data[at : at + 2]), data[at + 2] >> 1, int.from_bytes(data[at + 4 : start]))
-        name, digits = _NAMES.get(key, f"{key[0]}:{key[1]}"), data[start : start + size].hex()
+        name = _NAMES.get(key, f"{key[0]}:{key[1]}")
+        digits = data[start : start + size].hex()
         texts.append(f"{name}_W({digits[:size]}/{digits[size:]})" if has_mask else f"{name}({digits})")
         at = start + size
     return ", ".join(texts) or "<any>"

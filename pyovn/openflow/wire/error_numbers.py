@@ -137,7 +137,8 @@ _EARLIER: dict[Fault, dict[str, ErrorNumbers]] = {
 
 @cache
 def _table(version: int) -> dict[ErrorNumbers, ErrorNumbers | None]:
-    table, since = {}, OF10
+    table = {}
+    since = OF10
     for fault in Fault:
         since = _SINCE.get(fault.name, since)
         earlier = (numbers for versions, numbers in _EARLIER.get(fault, {}).items() if version in version_range(versions))

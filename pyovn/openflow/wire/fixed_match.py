@@ -16,7 +16,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
-_NO_VLAN, _ANY_VLAN = 0xFFFF, 0xFFFE
+_NO_VLAN = 0xFFFF
+_ANY_VLAN = 0xFFFE
 STRUCTURES = {
     OF10: FixedPart(
         "wildcards:I in_port:H dl_src:mac dl_dst:mac dl_vlan:H dl_vlan_pcp:B x dl_type:H nw_tos:B nw_proto:B 2x nw_src:I nw_dst:I "

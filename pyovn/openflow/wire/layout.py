@@ -27,7 +27,8 @@ if TYPE_CHECKING:
     Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
     """A pair of functions that convert a wire value to an attribute, and back."""
 
-ONES32, ONES64 = 0xFFFFFFFF, 0xFFFFFFFFFFFFFFFF
+ONES32 = 0xFFFFFFFF
+ONES64 = 0xFFFFFFFFFFFFFFFF
 
 
 def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
@@ -99,7 +100,9 @@ class FixedPart(WirePart):
     """A sequence of fixed-size members, declared as a string such as `flags:H 2x meter_id:I`."""
 
     def __init__(self, text: str, conversions: Mapping[str, Conversion]) -> None:
-        codes, self._names, self._conversions = ">", [], []
+        codes = ">"
+        self._names = []
+        self._conversions = []
         for word in text.split():
             name, _, code = word.rpartition(":")
             if name:
@@ -134,7 +137,11 @@ class CodedPart(WirePart):
         self, name: str, decode: Callable[[bytes, int], Any], encode: Callable[[Any, int], bytes], size: str | int = "",
         *, padded: bool = False,
     ) -> None:  # fmt: skip
-        self.name, self._decode, self._encode, self._size, self._unit = name, decode, encode, size, 8 if padded else 1
+        self.name = name
+        self._decode = decode
+        self._encode = encode
+        self._size = size
+        self._unit = 8 if padded else 1
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
@@ -168,7 +175,8 @@ class Derived(WirePart):
     """
 
     def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
-        self._read, self._write = read, write
+        self._read = read
+        self._write = write
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if self._read:
@@ -195,7 +203,8 @@ class PropertyList(WirePart):
 
     def __init__(self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = "") -> None:
         self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
-        self._absent, self._strict = absent or {}, strict
+        self._absent = absent or {}
+        self._strict = strict
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         members.update(self._absent)
@@ -218,7 +227,9 @@ class WireLayout:
     """The wire structure of a class. It is compiled on first use, because a command-line tool needs few layouts."""
 
     def __init__(self, kind: type[Value], /, *parts: str | WirePart, **conversions: Conversion) -> None:
-        self.kind, self._declared, self._conversions = kind, parts, conversions
+        self.kind = kind
+        self._declared = parts
+        self._conversions = conversions
         self._parts: list[WirePart] = []
 
     def _analysed(self) -> list[WirePart]:
@@ -227,14 +238,16 @@ class WireLayout:
 
     def read(self, data: bytes, start: int, version: int, **members: Any) -> tuple[Any, int]:
         """Decode the value at `start`, and return it with its end offset. Raises `struct.error` if the data is too short."""
-        at, end = start, 0
+        at = start
+        end = 0
         for part in self._parts or self._analysed():
             at = part.read(data, at, version, members)
             if "length" in members:
                 end = start + members.pop("length")
                 if not at <= end <= len(data):
                     raise error(f"bad length {end - start} for {self.kind.__name__}, with {len(data) - start} bytes left")
-                data, at = data[start:end], at - start
+                data = data[start:end]
+                at = at - start
         return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at
 
     def write(self, value: Value, version: int, **members: Any) -> bytes:
@@ -249,7 +262,8 @@ class WireLayout:
 
     def read_all(self, data: bytes, version: int) -> tuple[Any, ...]:
         """Decode consecutive values."""
-        values, at = [], 0
+        values = []
+        at = 0
         while at < len(data):
             value, at = self.read(data, at, version)
             values.append(value)

@@ -122,7 +122,9 @@ class _Entry(Value, frozen=True):
 
 
 def _plan(match: Match, version: int) -> _Plan:
-    constant, moves, size = 0, [], 0
+    constant = 0
+    moves = []
+    size = 0
     for entry in _entries(match, version):
         header = entry.header
         width = header.size
@@ -131,9 +133,11 @@ def _plan(match: Match, version: int) -> _Plan:
             # Leave out the leading zero bytes of a tunnel option, because Open vSwitch truncates a value that is longer than the
             # option's TLV mapping.
             width = ((match.terms[entry.term][1] if entry.mask == full else entry.mask).bit_length() + 7) // 8 or 1
-            masked, exact = _option_header(header, width, True), _option_header(header, width, False)
+            masked = _option_header(header, width, True)
+            exact = _option_header(header, width, False)
         else:
-            masked, exact = header.masked, header.exact
+            masked = header.masked
+            exact = header.exact
         whole = entry.mask == full
         piece = (exact if whole else masked) + bytes(width)
         piece += b"" if whole else entry.mask.to_bytes(width, "big")
@@ -212,7 +216,8 @@ def encode_match(match: Match, version: int = OF15) -> bytes:
     if len(_but_metadata) >= _MAX_PLANS:
         _but_metadata.clear()
     entries = encode_fields(match, version)
-    encoded, end = _framed(entries), 4 + len(entries)
+    encoded = _framed(entries)
+    end = 4 + len(entries)
     _but_metadata[key] = encoded[: end - 8], encoded[end:]
     return encoded
 
@@ -348,13 +353,17 @@ def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:
     if len(data) < at + 4:
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field header is truncated: {len(data) - at} of 4 bytes")
     word = _WORD.unpack_from(data, at)[0]
-    oxm_class, number, size, experimenter = word >> 16, word >> 9 & 0x7F, word & 0xFF, 0
+    oxm_class = word >> 16
+    number = word >> 9 & 0x7F
+    size = word & 0xFF
+    experimenter = 0
     at += 4
     if oxm_class == 0xFFFF:
         if size < 4 or len(data) < at + 4:
             raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "experimenter field is too short for its experimenter id")
         experimenter = _WORD.unpack_from(data, at)[0]
-        at, size = at + 4, size - 4
+        at = at + 4
+        size = size - 4
     return BY_HEADER.get((oxm_class, number, experimenter)), bool(word & 0x100), size, at
 
 
@@ -376,7 +385,8 @@ def read_entry(data: bytes, at: int) -> ReadEntry:
     if field.slot == slot.VLAN_TCI and field.bits == 12:
         mask = mask & 0x1FFF if has_mask else 0x1FFF
     elif field.format is FIELDS["in_port"].format and field.size == 4:
-        value, mask = _narrow(value), 0xFFFF
+        value = _narrow(value)
+        mask = 0xFFFF
     else:
         mask &= field.full
     if value & ~mask:

@@ -39,9 +39,12 @@ class ClusterStatus(NamedTuple):
 def parse_cluster_status(text: str) -> ClusterStatus:
     """Parse a reply. Only the leader gets regular messages from all members, so a follower knows only their connections."""
     fields = dict(re.findall(r"^(\w[\w ]*): (.*)", text, re.M))
-    connections, leader = fields.get("Connections", "").split(), fields.get("Leader")
+    connections = fields.get("Connections", "").split()
+    leader = fields.get("Leader")
     limit_ms = max(MINIMUM_SILENCE_MS, 2 * int(fields.get("Election timer", "0").split()[0]))
-    servers, address, status = _SERVER.findall(text), fields.get("Address", ""), fields.get("Status", "")
+    servers = _SERVER.findall(text)
+    address = fields.get("Address", "")
+    status = fields.get("Status", "")
     has_predecessor = sum(at == address for _, _, at, _ in servers) > 1
 
     def absence(name: str, at: str, notes: str) -> str:

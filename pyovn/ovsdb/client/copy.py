@@ -188,7 +188,8 @@ class Copy:
         return updates, ((uuid, read_row(uuid, update[event])) for uuid, update in updates.items())
 
     def _initial_rows(self, name: str) -> InitialRows:
-        data, columns = self.tables[name], self._columns[name]
+        data = self.tables[name]
+        columns = self._columns[name]
         how = [ReadColumn(each, columns[each].plain, columns[each].read, default) for each, default in data.defaults.items()]
         return InitialRows(data.table, how)
 
@@ -206,7 +207,8 @@ class Copy:
 
     def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
         for name in [name for name in tables if name in self.tables]:
-            data, encoded = self.tables[name], _decode_updates(tables[name])
+            data = self.tables[name]
+            encoded = _decode_updates(tables[name])
             new = {uuid: update.insert for uuid, update in encoded.items() if update.insert and uuid not in data.rows}
             inserted: dict[str, Table] = {}
             for operation in inserting:
@@ -299,7 +301,8 @@ def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow
     """Return a function that builds a row from its uuid and row update. For each combination of column names, that function caches the
     columns' positions and decoders.
     """
-    table, defaults = data.table, tuple(data.defaults.values())
+    table = data.table
+    defaults = tuple(data.defaults.values())
     places = {name: place for place, name in enumerate(data.defaults)}
     nowhere = (len(defaults), None, lambda value, resolve: None)
     plans: dict[tuple[str, ...], list[Any]] = {}

@@ -45,7 +45,8 @@ class Monitor:
 
     def request(self, schema: DatabaseSchema) -> list[Any]:
         """The parameters for `method`. Raises `OvsdbError` if the copy cannot accept the schema."""
-        self.ident, self.former_ident = self.first_ident, None
+        self.ident = self.first_ident
+        self.former_ident = None
         params = [self.copy.name, self.ident, self.copy.requests(schema, conditional=self.method != "monitor")]
         if self.unapplied:
             # The last transaction id refers to the rows under the old conditions, so all rows must be fetched.
@@ -57,7 +58,8 @@ class Monitor:
         """The parameters of a `monitor_cond_change`, if one is to be sent now. `number` makes the new id unique."""
         if self.is_changing or self.conditions_applied:
             return None
-        names, self.unapplied = sorted(self.unapplied & schema.tables.keys()), set()
+        names = sorted(self.unapplied & schema.tables.keys())
+        self.unapplied = set()
         changed = {}
         for name in names:
             where = self.copy.interests[name].where_for(schema.tables[name])
@@ -72,7 +74,8 @@ class Monitor:
         if self.former_ident is not None:
             # No update has arrived under the new conditions, so the last transaction id belongs to the old ones. Forget it, so
             # that a reconnection fetches all rows.
-            self.last_transaction, self.former_ident = NO_TRANSACTION, None
+            self.last_transaction = NO_TRANSACTION
+            self.former_ident = None
         self.is_changing = False
 
     def lose_connection(self) -> None:

@@ -40,9 +40,12 @@ T = TypeVar("T", bound=Table)
 Then = Callable[[Reply], None]
 OnRows = Callable[[Mapping[str, Any] | None], None]
 
-log, connection_log = logging.getLogger("ovsdb_idl"), logging.getLogger("reconnect")
+log = logging.getLogger("ovsdb_idl")
+connection_log = logging.getLogger("reconnect")
 
-TXN_SUCCESS, TXN_ERROR, TXN_TRY_AGAIN = counter("txn_success"), counter("txn_error"), counter("txn_try_again")
+TXN_SUCCESS = counter("txn_success")
+TXN_ERROR = counter("txn_error")
+TXN_TRY_AGAIN = counter("txn_try_again")
 TXN_INCOMPLETE = counter("txn_incomplete")
 TXN_BY_ERROR = {"not owner": counter("txn_not_locked"), "timed out": TXN_TRY_AGAIN}
 
@@ -211,7 +214,8 @@ class Replica:
         """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows). All changes before
         the next `take` are sent as one request.
         """
-        name, monitor = table.__table__, self._monitor_of(table)
+        name = table.__table__
+        monitor = self._monitor_of(table)
         interest = monitor.copy.interests[name]
         wanted = None if where is None else tuple(where)
         if interest.where != wanted:
@@ -280,7 +284,8 @@ class Replica:
 
     def tick(self, now: float) -> None:
         self._now = now
-        was_connected, action = self.reconnect.connected, self.reconnect.run(now)
+        was_connected = self.reconnect.connected
+        action = self.reconnect.run(now)
         if action is Action.CONNECT:
             connection_log.info("%s: connecting...", self.reconnect.remote)
             self._effects.append(Open(self.reconnect.remote))
@@ -398,14 +403,20 @@ class Replica:
             return
         self._take_first(monitor, reply.result)
         if monitor is self._main:
-            self.refusal, self.reconnect.patience, self._is_downloading = "", 1, False
+            self.refusal = ""
+            self.reconnect.patience = 1
+            self._is_downloading = False
             self._watching = self.synced = True
 
     def _take_first(self, monitor: Monitor, result: Any) -> None:
         """Apply the reply to a monitor request: a complete copy, or the changes that were missed."""
-        found, transaction_id, updates, form = False, NO_TRANSACTION, result, FORM[monitor.method]
+        found = False
+        transaction_id = NO_TRANSACTION
+        updates = result
+        form = FORM[monitor.method]
         if form == "update3":
-            found, transaction_id = result[0], result[1]
+            found = result[0]
+            transaction_id = result[1]
             updates = result.part(2) if isinstance(result, Undecoded) and not found else result[2]
         apply = monitor.copy.apply if found else monitor.copy.replace_all
         self._changes += apply(updates, form=form, transaction_id=transaction_id)
@@ -527,7 +538,8 @@ class Replica:
         """Apply an update atomically, and only then record its transaction id."""
         if params[0] == monitor.ident:
             monitor.former_ident = None
-        copy, transaction_id = monitor.copy, params[1] if form == "update3" else NO_TRANSACTION
+        copy = monitor.copy
+        transaction_id = params[1] if form == "update3" else NO_TRANSACTION
         if isinstance(copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._in_flight):
             encoded = params.part(-1) if isinstance(params, Undecoded) else msgspec.Raw(encode_json(params[-1]))
             self._changes += copy.apply_encoded(encoded, self._inserting())
@@ -566,7 +578,8 @@ def _is_other(classes: Mapping[str, type[Table]], table: type[Table]) -> bool:
 
 
 def _other_monitors(schema: ModuleType, tables: Mapping[type[Table], Interest]) -> dict[type[Table], Monitor]:
-    classes, monitors = tables_of(schema), {}
+    classes = tables_of(schema)
+    monitors = {}
     for table, interest in tables.items():
         if _is_other(classes, table):
             copy = Copy(schema.SCHEMA, {table.__table__: table}, {table.__table__: interest})

@@ -77,7 +77,8 @@ def _string(given: Any, resolve: Resolve) -> str:
 
 def _uuid(given: Any, resolve: Resolve) -> str:
     if type(given) is list and len(given) == 2 and isinstance(given[1], str):
-        word, text = given[0], given[1]
+        word = given[0]
+        text = given[1]
         if word == "uuid":
             if UUID.match(text):
                 return text if text.islower() else text.lower()

@@ -88,7 +88,9 @@ def _column_writer(type_: Type) -> ColumnWriter:
     values become `UNSET`, so that they are omitted from the JSON. Values that need no conversion are passed through, because the
     msgspec struct omits their defaults.
     """
-    default, kind, write = default_of(type_), type_.key.kind, writer(type_)
+    default = default_of(type_)
+    kind = type_.key.kind
+    write = writer(type_)
     if type_.value is not None:
         if kind in AS_IS and type_.value.kind in AS_IS:
             return lambda column: [UNSET if value == default else ("map", [*value.items()]) for value in column]
@@ -127,7 +129,8 @@ class _ValueCache(dict[bytes, Any]):
     """A cache of a column's decoded values, keyed by their JSON, because most rows repeat the values of others."""
 
     def __init__(self, column: ReadColumn) -> None:
-        self._read, self._default = column.read, column.default
+        self._read = column.read
+        self._default = column.default
 
     def __missing__(self, text: bytes) -> Any:
         if len(self) >= REMEMBERED:

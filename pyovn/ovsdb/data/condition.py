@@ -91,7 +91,8 @@ def settle_condition(table: type[Table], condition: Condition, resolve: Resolve)
     column = column_of(schema, condition.column)
     if column is None:
         raise OvsdbError("unknown column", f"No column {condition.column} in table {schema.name}.")
-    type_, value = compared_type(column, condition.function), condition.value
+    type_ = compared_type(column, condition.function)
+    value = condition.value
     if type_.is_set and not isinstance(value, tuple | list | set | frozenset):
         value = () if value is None else (value,)
     return Condition(condition.column, condition.function, settler(type_)(value, resolve))

@@ -46,13 +46,16 @@ def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
     A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which is much faster
     than hashing their elements.
     """
-    first, old_end, new_end = 0, len(old), len(new)
+    first = 0
+    old_end = len(old)
+    new_end = len(new)
     while first + FEW <= min(old_end, new_end) and old[first : first + FEW] == new[first : first + FEW]:
         first += FEW
     while first + FEW <= min(old_end, new_end) and old[old_end - FEW : old_end] == new[new_end - FEW : new_end]:
         old_end -= FEW
         new_end -= FEW
-    before, after = set(old[first:old_end]), set(new[first:new_end])
+    before = set(old[first:old_end])
+    after = set(new[first:new_end])
     return before - after, after - before
 
 

@@ -133,7 +133,8 @@ def _check_type(given: Any) -> None:
     for part in ("key", "value"):
         if part in given:
             _check_base(given[part])
-    low, high = given.get("min", 1), given.get("max", 1)
+    low = given.get("min", 1)
+    high = given.get("max", 1)
     for limit in (low, high):
         if limit != "unlimited" and (type(limit) is not int or limit < 0):
             raise syntax_error(limit, "bad min or max value")
@@ -165,7 +166,8 @@ def _check_limits(kind: str, given: dict[str, Any]) -> None:
     word = LIMITS.get(kind)
     number = "number" if kind == "real" else "integer"
     check_members(given, "ovsdb type", {"type": "string"}, {f"min{word}": number, f"max{word}": number} if word else {})
-    low, high = given.get(f"min{word}"), given.get(f"max{word}")
+    low = given.get(f"min{word}")
+    high = given.get(f"max{word}")
     for which, limit in (("min", low), ("max", high)):
         if kind == "string" and limit is not None and not 0 <= limit <= NO_LIMIT:
             raise syntax_error(limit, f"{which}Length out of valid range 0 to {NO_LIMIT}")

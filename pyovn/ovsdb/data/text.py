@@ -72,13 +72,17 @@ def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:
     """Return the token at `start`, which may be empty, and its end offset. Within quotes there are no delimiters, and escapes are kept for
     the JSON parser. Outside quotes, a backslash escapes the next character.
     """
-    token, quoted, at = "", False, start
+    token = ""
+    quoted = False
+    at = start
     while at < len(text) and (quoted or text[at] not in DELIMITERS):
         if text[at] != "\\":
             quoted ^= text[at] == '"'
-            token, at = token + text[at], at + 1
+            token = token + text[at]
+            at = at + 1
         elif at + 1 < len(text):
-            token, at = token + text[at + (not quoted) : at + 2], at + 2
+            token = token + text[at + (not quoted) : at + 2]
+            at = at + 2
         else:
             raise OvsdbError("", f"{whole or text[start:]}: backslash at end of argument")
     if quoted:
@@ -93,7 +97,8 @@ def _member(type_: Type, text: str, start: int, resolve: Resolve) -> tuple[list[
     if text[start] in DELIMITERS:
         raise OvsdbError("", f'{text}: unexpected "{text[start]}" parsing {describe(type_)}')
     token, at = next_token(text, start)
-    keys, value = _atoms(type_.key, token, resolve), None
+    keys = _atoms(type_.key, token, resolve)
+    value = None
     if type_.value is not None:
         at = _skip_spaces(text, at)
         if text[at : at + 1] != "=":

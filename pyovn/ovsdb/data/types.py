@@ -120,9 +120,11 @@ def describe(type_: Type) -> str:
     if type_.is_scalar:
         return key
     if type_.value is None:
-        container, what = "set", f"{key}s"
+        container = "set"
+        what = f"{key}s"
     else:
-        container, what = "map", f"({key}, {type_.value.kind}) pairs"
+        container = "map"
+        what = f"({key}, {type_.value.kind}) pairs"
     if type_.max is None:
         return f"{container} of {type_.min} or more {what}" if type_.min else f"{container} of {what}"
     if type_.min:

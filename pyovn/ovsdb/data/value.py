@@ -289,7 +289,8 @@ def is_free(base: BaseType) -> bool:
 def _atom_settler(base: BaseType, type_: Type) -> Reader:
     """Return a function that validates an atom. It has a fast path for the usual case: the right Python type, within the limits."""
     wanted: Any = PYTHON_TYPES[base.kind]
-    free, enum = is_free(base), base.enum or ()
+    free = is_free(base)
+    enum = base.enum or ()
     ranged = base.enum is None and base.kind in ("integer", "real")
     low = float("-inf") if base.low is None else base.low
     high = float("inf") if base.high is None else base.high

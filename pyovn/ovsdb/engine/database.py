@@ -120,7 +120,8 @@ class Database:
         settle(transaction)
         changes: list[Change] = []
         for name, before in transaction.before.items():
-            table, rows = self.tables[name].table, self.tables[name].rows
+            table = self.tables[name].table
+            rows = self.tables[name].rows
             changes += [Change(table, uuid, old, rows.get(uuid)) for uuid, old in before.items()]
         committed = Committed(changes, transaction.version, "\n".join(transaction.comments), transaction.durable)
         if self.journal is not None and (changes or committed.comment or committed.durable):

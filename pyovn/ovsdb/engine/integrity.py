@@ -58,7 +58,8 @@ def _check_targets(data: TableData, rows: dict[str, Table | None]) -> None:
     """Raise `OvsdbError` if a touched row has a strong reference to a row that does not exist."""
     now = [(old, new) for uuid, old in rows.items() if (new := data.rows.get(uuid)) is not None] if data.links else []
     for link in data.links:
-        column, there = link.column, link.target.rows
+        column = link.column
+        there = link.target.rows
         changed = [new for old, new in now if old is None or getattr(old, column) is not getattr(new, column)]
         missing = set(link.targets(changed)).difference(there)
         if missing:

@@ -189,7 +189,8 @@ class Link:
                 if uuid != itself:
                     counts[uuid] = counts.get(uuid, 0) + 1
             return
-        before, after = set(() if old is None else self.refs(old)), set(() if new is None else self.refs(new))
+        before = set(() if old is None else self.refs(old))
+        after = set(() if new is None else self.refs(new))
         for uuid in after - before:
             if uuid != itself:
                 counts[uuid] = counts.get(uuid, 0) + 1

@@ -125,7 +125,8 @@ def _insert(transaction: Transaction, operation: Insert) -> Result:
 
 
 def _uuid_of_insert(transaction: Transaction, data: TableData, operation: Insert) -> str:
-    name, uuid = operation.uuid_name, operation.uuid
+    name = operation.uuid_name
+    uuid = operation.uuid
     if uuid is not None:
         _must_be_new(transaction, data, uuid)
     if name is None:
@@ -146,7 +147,8 @@ def _must_be_new(transaction: Transaction, data: TableData, uuid: str) -> None:
 
 
 def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
-    table, version = operation.table, transaction.version
+    table = operation.table
+    version = transaction.version
     data = transaction.data(table)
     made = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
     for uuid in sorted(made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()):
@@ -160,7 +162,9 @@ def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, An
     """Validate an operation's column values and resolve their named uuids, unless that was done when they were parsed from JSON."""
     if transaction.from_json:
         return columns
-    plain, settlers, resolve = data.plain, data.settlers, transaction.resolve
+    plain = data.plain
+    settlers = data.settlers
+    resolve = transaction.resolve
     settled = dict(columns)
     for name, value in columns.items():
         if type(value) is not plain.get(name):

@@ -133,7 +133,8 @@ class Framer:
         while end is not None:
             whole.append(bytes(memoryview(self._buffer)[start:end]))
             start = self._scanned = end
-            self._guesses, self._guessed = MAX_GUESSES, 0
+            self._guesses = MAX_GUESSES
+            self._guessed = 0
             end = self._find_end(start)
         if start:
             del self._buffer[:start]
@@ -171,7 +172,8 @@ class Framer:
         JSON decoder checks such a candidate at a tenth of the cost of scanning.
         """
         buffer = self._buffer
-        position, self._guessed = max(self._scanned, start + self._guessed), len(buffer) - start
+        position = max(self._scanned, start + self._guessed)
+        self._guessed = len(buffer) - start
         while self._guesses and (found := _MAY_END.search(buffer, position)):
             position = found.end()
             try:
@@ -179,7 +181,8 @@ class Framer:
             except (msgspec.DecodeError, RecursionError) as error:
                 self._guesses = self._guesses - 1 if "truncated" in str(error) else 0
             else:
-                self._depth, self._in_string = 0, False
+                self._depth = 0
+                self._in_string = False
                 return position
         return None
 
@@ -198,11 +201,13 @@ class Framer:
         """Advance past the closing quote of the current string. Returns False if that quote has not arrived; an incomplete escape
         sequence is then examined again on the next call.
         """
-        buffer, position = self._buffer, self._scanned
+        buffer = self._buffer
+        position = self._scanned
         while (quote := buffer.find(b'"', position)) >= 0:
             position = quote + 1
             if not _is_escaped(buffer, quote):
-                self._scanned, self._in_string = position, False
+                self._scanned = position
+                self._in_string = False
                 return True
         self._scanned = len(buffer) - _is_escaped(buffer, len(buffer))
         return False
@@ -246,7 +251,9 @@ class Framer:
 
     def _enter(self, start: int) -> bool:
         """Skip white space between messages and enter the next object, if it has begun."""
-        buffer, position, size = self._buffer, start, len(self._buffer)
+        buffer = self._buffer
+        position = start
+        size = len(self._buffer)
         while position < size and buffer[position] in _BLANK:
             position += 1
         self._scanned = position
@@ -326,7 +333,8 @@ def decode(frame: bytes | dict[str, Any]) -> Message:
 
 def _classify(value: Any) -> Message:
     assert isinstance(value, dict)
-    ident, method = value.get("id"), value.get("method")
+    ident = value.get("id")
+    method = value.get("method")
     if method is not None:
         if not isinstance(method, str):
             raise ProtocolError("method must be string")

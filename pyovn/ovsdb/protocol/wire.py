@@ -351,7 +351,8 @@ def condition_to_json(table: type[Table], condition: Condition) -> Any:
         return [condition.column, "==", _atom_writer(table, condition.column)(condition.value)]
     column = column_of(table_schema(table), condition.column)
     assert column is not None, f"no column {condition.column} in {table.__table__}"
-    type_, value = compared_type(column, condition.function), condition.value
+    type_ = compared_type(column, condition.function)
+    value = condition.value
     if type_.is_set and not isinstance(value, tuple | list | set | frozenset):
         value = () if value is None else (value,)
     return [condition.column, condition.function, to_json(type_, tuple(value) if type_.is_set else value)]
@@ -364,7 +365,8 @@ def _atom_writer(table: type[Table], column: str) -> Callable[[Any], Any]:
 
 def _mutation_to_json(table: type[Table], mutation: Mutation) -> list[Any]:
     column = table_schema(table).columns[mutation.column]
-    type_, value = operand_type(column, mutation.mutator), mutation.value
+    type_ = operand_type(column, mutation.mutator)
+    value = mutation.value
     if isinstance(value, dict):
         type_ = column.type
     elif type_.is_set and not isinstance(value, tuple | list | set | frozenset):

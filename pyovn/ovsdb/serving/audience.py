@@ -123,7 +123,8 @@ def _all_keys(probe: Probe, change: Change) -> Iterable[Any]:
 
 
 def _changed_keys(probe: Probe, change: Change) -> Iterable[Any]:
-    before, after = probe.keys(change.old), probe.keys(change.new)
+    before = probe.keys(change.old)
+    after = probe.keys(change.new)
     if before is after or before == after:
         return ()
     return set_difference(before, after) if probe.how == HOLDS else sorted(set(before) ^ set(after), key=repr)

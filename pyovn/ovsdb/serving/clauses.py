@@ -18,7 +18,9 @@ from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table
 
-EQUALS, HOLDS, HOLDS_PAIR = "equals", "holds", "holds pair"
+EQUALS = "equals"
+HOLDS = "holds"
+HOLDS_PAIR = "holds pair"
 
 
 @dataclass(frozen=True, slots=True)

@@ -114,7 +114,8 @@ def _database(name: str, entry: Any, warn: Warn) -> DatabaseConfig:
         raise refused(entry, what, f"'{model}' is not a valid service model")
     required, optional = DATABASE_MEMBERS[model]
     if model == ACTIVE_BACKUP and entry.get("backup") is True:
-        required, optional = {**required, "source": "object"}, {"exclude-tables": "array"}
+        required = {**required, "source": "object"}
+        optional = {"exclude-tables": "array"}
     check_members(entry, what, required, {"service-model": "string", **optional})
     sources = entry.get("source") or {"": None}
     if len(sources) != 1:
@@ -139,7 +140,8 @@ def _options(entry: Any, members: Mapping[str, str], warn: Warn) -> RemoteOption
         warn(str(error))
     if type(entry) is not dict:
         return PLAIN
-    probe, backoff = integer_or_none(entry.get("inactivity-probe")), integer_or_none(entry.get("max-backoff"))
+    probe = integer_or_none(entry.get("inactivity-probe"))
+    backoff = integer_or_none(entry.get("max-backoff"))
     return RemoteOptions(probe, backoff, entry.get("read-only") is True, str(entry.get("role", "")))
 
 
@@ -168,7 +170,8 @@ def _place(error: ValueError) -> str:
     """Describe a JSON syntax error with its line, column and byte offset, as upstream's ovsdb-server does."""
     if not isinstance(error, json.JSONDecodeError):
         return str(error)
-    position, text = error.pos, error.doc
+    position = error.pos
+    text = error.doc
     reason = error.msg
     if reason.startswith(("Expecting property name", "Illegal trailing comma")):
         reason = "syntax error parsing object expecting string"

@@ -38,7 +38,8 @@ class Guarded:
     def results(self, answered: Sequence[Any]) -> list[Any]:
         """Remove the guards' results from the source's reply. A failed guard becomes a permission error of the operation that it
         protects."""
-        results, failure = [], None
+        results = []
+        failure = None
         for error, result in zip(self._denials, answered):
             if error is None:
                 results.append(failure or result)

@@ -41,7 +41,8 @@ def look_ahead(tables: Mapping[str, TableData], given: Any) -> dict[str, dict[st
 
 def _visited(tables: Mapping[str, TableData], search: Search) -> Iterator[tuple[Lookup, str, Table]]:
     seen = dict.fromkeys(search.starts)
-    queue, steps = deque(seen), 0
+    queue = deque(seen)
+    steps = 0
     while queue and steps < MAX_STEPS:
         number, value = queue.popleft()
         lookup = search.lookups[number]

@@ -96,7 +96,8 @@ def is_invisible(columns: Iterable[WatchedColumn], change: Change) -> bool:
     if change.old is None or change.new is None:
         return False
     for column in columns:
-        before, after = getattr(change.old, column.attribute), getattr(change.new, column.attribute)
+        before = getattr(change.old, column.attribute)
+        after = getattr(change.new, column.attribute)
         if before is not after and before != after:
             return False
     return True
@@ -163,7 +164,8 @@ class View:
         modified = cache.modifications.setdefault((self.form, table.columns), {})
         for _, uuid, old, new in changes:
             if table.matches is not None:
-                old, new = _if_visible(table, old), _if_visible(table, new)
+                old = _if_visible(table, old)
+                new = _if_visible(table, new)
             if old is None:
                 inserted.append(new)
             elif new is None:
@@ -242,7 +244,8 @@ def rows_between(old: View, new: View) -> Download:
     """The deletions and insertions that take a client from one view's rows to another's."""
     sections = {}
     for name, table in new.tables.items():
-        before, after = old.tables[name].clauses, table.clauses
+        before = old.tables[name].clauses
+        after = table.clauses
         if before is after:
             continue
         parts = []
@@ -391,7 +394,8 @@ def _modification(columns: tuple[WatchedColumn, ...], old: Table, new: Table) ->
     """The differences of a modified row; None if there are none in these columns."""
     row = {}
     for column in columns:
-        before, after = getattr(old, column.attribute), getattr(new, column.attribute)
+        before = getattr(old, column.attribute)
+        after = getattr(new, column.attribute)
         if before != after and "modify" in column.events:
             row[column.name] = column.write(difference(column.type, before, after))
     return {"modify": row} if row else None

@@ -14,7 +14,8 @@ from pyovn.ovsdb.engine.tabledata import TableData, elements
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 
-ROLES, PERMISSIONS = "RBAC_Role", "RBAC_Permission"
+ROLES = "RBAC_Role"
+PERMISSIONS = "RBAC_Permission"
 
 WORDS: dict[type, str] = {
     Insert: "row insertion into",

@@ -143,5 +143,6 @@ def _from_row(row: Any) -> tuple[str, RemoteOptions]:
 
 def _combined(given: RemoteOptions, of_row: RemoteOptions, database: str) -> RemoteOptions:
     probe = of_row.probe_interval_ms if given.probe_interval_ms is None else given.probe_interval_ms
-    backoff, role = given.max_backoff_ms or of_row.max_backoff_ms, given.role or of_row.role
+    backoff = given.max_backoff_ms or of_row.max_backoff_ms
+    role = given.role or of_row.role
     return RemoteOptions(probe, backoff, given.read_only or of_row.read_only, role, database if role else "")

@@ -29,8 +29,10 @@ from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, 
 from pyovn.ovsdb.serving.served import Served, ServerState
 from pyovn.ovsdb.serving.session import NOTIFICATION_END, Forwarded, Parked, Session, Watch, notification_start
 
-REQUESTS, TRANSACTIONS = counter("jsonrpc_request"), counter("ovsdb_transaction")
-RESUMED, COPIED = counter("ovsdb_monitor_resumed"), counter("ovsdb_monitor_copied")
+REQUESTS = counter("jsonrpc_request")
+TRANSACTIONS = counter("ovsdb_transaction")
+RESUMED = counter("ovsdb_monitor_resumed")
+COPIED = counter("ovsdb_monitor_copied")
 
 MODIFYING = set(OPERATIONS)
 LOCK_WORD = {False: "lock", True: "steal"}
@@ -106,7 +108,8 @@ def _run(
     """Run operations with the session's permissions. With `is_trial`, waits that could block are skipped and the transaction is rolled
     back.
     """
-    total, restricted = len(operations), is_restricted(served, session)
+    total = len(operations)
+    restricted = is_restricted(served, session)
 
     def parse(transaction: Transaction, given: Any, position: int) -> Operation:
         operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, total))
@@ -266,9 +269,11 @@ def _missed(view: View, commits: list[Committed]) -> bytes | None:
 
 def _send_initial(server: ServerState, session: Session, request: Request, watch: Watch, transaction_id: str = "") -> None:
     """Queue the reply with all rows of a new monitor. `monitor_cond_since` needs a `transaction_id`."""
-    start, end = b'{"id":%b,"result":' % encode_json(request.id), b',"error":null}'
+    start = b'{"id":%b,"result":' % encode_json(request.id)
+    end = b',"error":null}'
     if transaction_id:
-        start, end = b'%b[false,"%b",' % (start, transaction_id.encode()), b"]" + end
+        start = b'%b[false,"%b",' % (start, transaction_id.encode())
+        end = b"]" + end
     server.send_rows(session, start, initial_rows(watch.view), end)
 
 
@@ -316,9 +321,11 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
     session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
     # Derive the view's key from the old key and the request, so that clients that make the same change keep sharing a view.
     watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
-    served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
+    served = server.databases[watch.database]
+    known = server.views.setdefault(watch.key, view)
     view = known if known.database is served.database else view
-    download, latest = rows_between(watch.view, view), served.history.told(view.database.last_transaction_id)
+    download = rows_between(watch.view, view)
+    latest = served.history.told(view.database.last_transaction_id)
     served.audience.change(watch, view)
     # An update without rows gives the client a transaction id from which it can resume with the new conditions.
     if download.sections or (view.form == "update3" and latest != NO_TRANSACTION):
@@ -379,7 +386,8 @@ def _list_watched(server: ServerState, session: Session, request: Request) -> An
 
 def _served(server: ServerState, session: Session, request: Request) -> Served:
     """The database that the first parameter names."""
-    params, method = request.params, request.method
+    params = request.params
+    method = request.method
     if not params or type(params[0]) is not str:
         raise syntax_error(params, f"{method} request params must begin with <db-name>")
     is_seen = not session.actor.role or sees(server, session, params[0])

@@ -84,7 +84,8 @@ class ServerState:
             session.out.extend(parts)
             return
         self._release(session, session.out)
-        session.download, self._downloads[session] = parts, self._now
+        session.download = parts
+        self._downloads[session] = self._now
 
     def _release(self, session: Session, parts: list[bytes]) -> None:
         """Move `parts` to the effects."""

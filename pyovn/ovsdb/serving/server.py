@@ -168,7 +168,8 @@ class Server(ServerState):
     def disconnect(self, session: Session, reason: str) -> None:
         """End a session without an error. Its queued replies are still sent, but no further request is answered."""
         if session.closing is None:
-            session.closing, session.orderly = reason, True
+            session.closing = reason
+            session.orderly = True
         self._busy[session] = None
         self._has_output = True
 
@@ -278,7 +279,8 @@ class Server(ServerState):
 
     def _continue_round(self) -> None:
         if not self._round:
-            self._round, self._updated = deque(self._updated), {}
+            self._round = deque(self._updated)
+            self._updated = {}
         deadline = self.budget.deadline()
         while self._round:
             self._output(self._round.popleft())
@@ -337,7 +339,9 @@ class Server(ServerState):
     def committed(self, served: Served, committed: Committed) -> None:
         """Record a commit from any source: queue it for the monitors that it affects, and append it to the history."""
         COMMITS.count += 1
-        cache, position, told = CommitCache(), served.history.end, served.history.told(committed.transaction_id)
+        cache = CommitCache()
+        position = served.history.end
+        told = served.history.told(committed.transaction_id)
         sessions = served.audience.sessions
         for watch, changes in served.audience.shares(committed.changes).items():
             watch.shares[position] = Share(changes, told, cache)
@@ -482,7 +486,8 @@ class Server(ServerState):
             session.frames.popleft()
             count += 1
             if queue is self._joining:
-                session.is_admitted, turn = True, self._changing
+                session.is_admitted = True
+                turn = self._changing
             if message is None:
                 self._handle_large(session, frame)
             else:

@@ -19,7 +19,8 @@ def record(own: Database, name: str, schema: DatabaseSchema | None, *, model: st
         "schema": None if schema is None else schema.text,
     }
     known = any(getattr(each, "name", "") == name for each in own.tables["Database"].rows.values())
-    where, table = [Condition("name", "==", name)], own.classes["Database"]
+    where = [Condition("name", "==", name)]
+    table = own.classes["Database"]
     _transact(own, [Update(table, where, row) if known else Insert(table, row)])
 
 

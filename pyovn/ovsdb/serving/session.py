@@ -115,7 +115,8 @@ class Session:
 
     def note_activity(self, now: float) -> None:
         """Record that the client is alive."""
-        self.heard, self.probed = now, False
+        self.heard = now
+        self.probed = False
 
     def hear(self, now: float) -> None:
         """The name of `note_activity` in earlier releases."""

@@ -125,7 +125,8 @@ class Relay(Source):
         if served is None:
             server.await_database(name)
         else:
-            self._followed.database, served.forward = served.database, self.forward
+            self._followed.database = served.database
+            served.forward = self.forward
 
     def forward(self, params: list[Any], then: Then) -> Callable[[], None]:
         """Forward a transaction to the source, queuing it while disconnected. Returns a function that cancels it."""
@@ -163,7 +164,8 @@ class Relay(Source):
         return known if known is not None and canonical(known.schema) == canonical(schema) else self._new_database(schema)
 
     def _update_server(self) -> None:
-        name, database = self._followed.name, self._followed.database
+        name = self._followed.name
+        database = self._followed.database
         served = self._server.databases.get(name)
         if self.replica.connected and database is not None:
             if served is None:
@@ -173,6 +175,7 @@ class Relay(Source):
         has_lost_source = self._is_connected and not self.replica.connected
         self._grace_until = min(self._grace_until, self._now + GRACE_S) if has_lost_source else NEVER
         if self.replica.connected != self._is_connected and (self.replica.connected or self._now >= self._grace_until):
-            self._is_connected, self._grace_until = self.replica.connected, NEVER
+            self._is_connected = self.replica.connected
+            self._grace_until = NEVER
             self._server.set_connected(name, self._is_connected)
         self._send()

@@ -28,7 +28,8 @@ Entry = tuple[Any, Any]
 def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str, Any]], address: str, *, election_ms: int = 0) -> None:
     """Create the file of a cluster's first server. `data` is the schema and a transaction that inserts every row; ephemeral columns are
     stored too. `election_ms` is the election timer; 0 leaves the server's default."""
-    server, (schema, transaction) = world.new_uuid(), data
+    server = world.new_uuid()
+    schema, transaction = data
     header = {
         "server_id": server, "local_address": address, "name": schema["name"], "cluster_id": world.new_uuid(),
         "prev_term": 1, "prev_index": 1, "prev_eid": world.new_uuid(), "prev_servers": {server: address},

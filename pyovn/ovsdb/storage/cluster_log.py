@@ -60,7 +60,8 @@ class ClusterLog:
 
     def _add(self, record: Record) -> str:
         """Add a record. Returns a description of the rule that it violates, or ""."""
-        term, last = record.get("term", 0), next(reversed(self.entries), 0)
+        term = record.get("term", 0)
+        last = next(reversed(self.entries), 0)
         if "index" in record:
             return self._add_entry(record, term, last)
         if "commit_index" in record:

@@ -98,7 +98,8 @@ class DatabaseFile:
         try:
             yield from steps
         finally:
-            self._compaction, self._late = None, []
+            self._compaction = None
+            self._late = []
         self._check_idle()
 
     def _check_idle(self) -> None:
@@ -106,7 +107,8 @@ class DatabaseFile:
             raise OvsdbError("ovsdb error", f"{self.path}: {'was closed' if self._is_closed else 'is being compacted'}")
 
     def _compact(self, storage: Storage, comment: str, late: list[bytes]) -> Generator[None, None, None]:
-        pieces, total = [], Total()
+        pieces = []
+        total = Total()
         for piece in snapshot_pieces(self.database, self._world.now_ms(), comment):
             pieces.append(piece)
             total.add(piece)
@@ -132,7 +134,8 @@ class DatabaseFile:
         data = snapshot(database, self._world.now_ms(), "converted")
         with _replacement(self._world.storage, self.path) as file:
             _write(file, data)
-        self.database.journal, self.database = None, database
+        self.database.journal = None
+        self.database = database
         database.journal = self._append
         self._use(file, len(data))
         return database
@@ -320,7 +323,8 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
             continue
         if name not in database.tables:
             raise OvsdbError("unknown table", f"No table named {name}.")
-        data, table = database.tables[name], rows[name]
+        data = database.tables[name]
+        table = rows[name]
         texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
         inserted = new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
         table |= inserted

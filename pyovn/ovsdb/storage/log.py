@@ -19,7 +19,8 @@ import msgspec
 from pyovn.core.coverage import counter
 from pyovn.ovsdb.errors import OvsdbError
 
-WRITES, SYNCS = counter("ovsdb_log_write"), counter("ovsdb_log_sync")
+WRITES = counter("ovsdb_log_write")
+SYNCS = counter("ovsdb_log_sync")
 
 MAGIC = b"OVSDB JSON "
 CLUSTER_MAGIC = b"OVSDB CLUSTER "
@@ -175,7 +176,8 @@ def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
     if header is None:
         line = data[offset : offset + 100].split(b"\n", 1)[0].replace(b"\0", b"\\0").decode("utf-8", "replace")
         raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
-    start, length = header.end(), int(header[1])
+    start = header.end()
+    length = int(header[1])
     body = data[start : start + length]
     _check_body(body, length, header[2].decode(), f"{name}: {length} bytes starting at offset {start}")
     return body, start + length
@@ -307,7 +309,8 @@ class Log:
     def continue_in(self, file: File, end: int) -> None:
         """Append further records to this file instead, which has `end` bytes."""
         old, self._file, self.end = self._file, file, end
-        self._cut_first, self._broken = False, None
+        self._cut_first = False
+        self._broken = None
         with contextlib.suppress(OSError):
             old.close()
 

@@ -31,7 +31,8 @@ def record_of(database: Database, committed: Committed, *, encoded: bool = False
     """
     record: dict[str, Any] = {}
     for table, run in groupby(committed.changes, itemgetter(0)):
-        data, changes = database.tables[table.__table__], list(run)
+        data = database.tables[table.__table__]
+        changes = list(run)
         new = [change.new for change in changes if change.old is None and change.new is not None] if encoded else []
         if len(new) >= MIN_ROWS:
             record.setdefault(data.schema.name, {}).update(_inserted(data, new))
@@ -83,7 +84,8 @@ def row_from_json(data: TableData, known: tuple[str, Table | None], columns: dic
 
 def snapshot(database: Database, now_ms: int, comment: str) -> bytes:
     """A whole file: the schema and one record that inserts every row."""
-    pieces, total = list(snapshot_pieces(database, now_ms, comment)), Total()
+    pieces = list(snapshot_pieces(database, now_ms, comment))
+    total = Total()
     for piece in pieces:
         total.add(piece)
     return b"".join(pieces_of_file(database, pieces, total))

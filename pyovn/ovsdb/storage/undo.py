@@ -38,7 +38,9 @@ class UndoConflict(Exception):
 
     def __init__(self, commit: PastCommit, change: Change, column: str) -> None:
         super().__init__(commit.name)
-        self.commit, self.change, self.column = commit, change, column
+        self.commit = commit
+        self.change = change
+        self.column = column
 
 
 def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
@@ -48,7 +50,8 @@ def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
     rows: dict[tuple[str, str], Table | None] = {}
     commits = []
     for raw in map(msgspec.json.encode, contents.records[1:]):
-        record, changes = msgspec.json.decode(raw), []
+        record = msgspec.json.decode(raw)
+        changes = []
         is_diff = record.get("_is_diff") is True
         for name in sorted(record.keys() & database.tables.keys()):
             data = database.tables[name]
@@ -122,7 +125,9 @@ def guarded_operations(changes: Sequence[Change], status: Columns) -> Iterator[O
     read from the file.
     """
     for change in changes:
-        table, where, schema = change.table, by_uuid(change.uuid), table_schema(change.table)
+        table = change.table
+        where = by_uuid(change.uuid)
+        schema = table_schema(change.table)
         columns = [name for name in changed_columns(change) if not schema.columns[name].ephemeral]
         if change.old is not None:
             seen = {name: getattr(change.old, name) for name in columns if change.new or name not in status.get(schema.name, ())}

@@ -25,7 +25,8 @@ from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
 from pyovn.programs.client.zstd import MAGICS as _ZSTD
 from pyovn.programs.client.zstd import Stream, can_read_zstd, open_zstd
 
-HEAD, CHUNK = 1024, 1 << 20
+HEAD = 1024
+CHUNK = 1 << 20
 MAX_HEADER = 1 << 20
 """The limit for a long name or other extended header of a tar file, which is read into memory."""
 MAX_GAP = 4 << 20
@@ -100,10 +101,13 @@ class _Rest:
     """A stream whose first bytes have already been read. It calls `count` with the size of each further read."""
 
     def __init__(self, head: bytes, stream: Stream, count: Callable[[int], None] = lambda size: None) -> None:
-        self._head, self._stream, self._count = head, stream, count
+        self._head = head
+        self._stream = stream
+        self._count = count
 
     def read(self, size: int, /) -> bytes:
-        data, self._head = self._head[:size], self._head[size:]
+        data = self._head[:size]
+        self._head = self._head[size:]
         if len(data) < size:
             more = self._stream.read(size - len(data))
             self._count(len(more))
@@ -130,7 +134,9 @@ class Search:
 
     def __init__(self, name: str, progress: Callable[[str], None], limits: Limits = LIMITS) -> None:
         """Raises `ArchiveError`. With PATH#TEXT, only the databases whose paths contain TEXT count."""
-        (self._path, self._wanted), self._progress, self._limits = _split(name), progress, limits
+        self._path, self._wanted = _split(name)
+        self._progress = progress
+        self._limits = limits
         self.found: list[DatabaseFile] = []
         self.notes: list[str] = []
         self._members = self._unpacked = self._kept = self._listings = self._links = 0
@@ -304,7 +310,8 @@ class Search:
     def _copy(self, name: str, stream: Stream, target: IO[bytes], limit: int) -> int:
         size = 0
         while data := stream.read(CHUNK):
-            size, self._kept = size + len(data), self._kept + len(data)
+            size = size + len(data)
+            self._kept = self._kept + len(data)
             if size > limit:
                 raise ArchiveError(f"{name} is larger than {_amount(limit)}")
             if self._kept > self._limits.kept:

@@ -98,7 +98,8 @@ def run_as_process(program: Program) -> NoReturn:
     """Run a ctl program on the arguments of this process, and end it."""
     # Objects live as long as the command, so garbage collection would only cost time.
     gc.disable()
-    words, env = sys.argv[1:], environment()
+    words = sys.argv[1:]
+    env = environment()
     if words[:1] == ["--complete"]:
         end(complete(program, words[1:], env))
     if concerns(program, words, env):

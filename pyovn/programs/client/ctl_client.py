@@ -35,7 +35,8 @@ class CtlClient:
 
     def __init__(self, target: Target, connection: BlockingClient) -> None:
         self.remote = target.remotes
-        self._target, self._connection = target, connection
+        self._target = target
+        self._connection = connection
         self._is_replaceable = not target.remotes.startswith(("punix:", "ptcp:"))
         self._asked_at = self._checked_at = time.monotonic()
 

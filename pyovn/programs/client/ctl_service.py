@@ -53,7 +53,8 @@ def begin(process: Process, program: Program, target: Target, words: list[str]) 
         return DeadlineClient(target, wanted.timeout_s)
 
     def work() -> None:
-        out, err = StringIO(), StringIO()
+        out = StringIO()
+        err = StringIO()
         status = run(program, words, {}, out=out, err=err, connect=connect)
         later.text = out.getvalue()
         message = err.getvalue().rpartition(f"{program.name}: ")[2]

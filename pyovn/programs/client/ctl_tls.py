@@ -31,7 +31,8 @@ def secure_with(options: Mapping[str, str]) -> Secure:
     if lacking:
         raise ConnectError("Protocol not available", lacking)
     tls = Tls(settings_from(Options({name: (value,) for name, value in options.items()})))
-    context, learns = tls.client(), tls.bootstrapping
+    context = tls.client()
+    learns = tls.bootstrapping
     if context is None:
         raise CommandError(f"{', '.join(tls.settings.files)}: cannot be used as a TLS identity")
 

@@ -131,7 +131,8 @@ def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest]
         store = read_database(module, where)
         needs_flows = tables is None or sb.LogicalFlow in tables
         return store if needs_flows else Local(store.database)
-    loop, replica = Loop(), Replica(module, remotes_of(where, new_uuid()), tables=tables)
+    loop = Loop()
+    replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
     link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
     loop.add(link)
     loop.run(lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes), PATIENCE_S)

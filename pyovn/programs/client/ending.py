@@ -31,7 +31,8 @@ def entry_point(main: Callable[P, T]) -> Callable[P, T]:
             end_if_pipe_is_closed()
             raise
 
-    vars(guarded)["__wrapped__"], guarded.__doc__ = main, main.__doc__
+    vars(guarded)["__wrapped__"] = main
+    guarded.__doc__ = main.__doc__
     return guarded
 
 

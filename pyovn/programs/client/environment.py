@@ -5,7 +5,9 @@ from __future__ import annotations
 import posix
 import sys
 
-SOCKET, REGULAR, DIRECTORY = 0o140000, 0o100000, 0o040000
+SOCKET = 0o140000
+REGULAR = 0o100000
+DIRECTORY = 0o040000
 _S_IFMT = 0o170000
 
 

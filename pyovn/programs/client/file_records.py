@@ -21,7 +21,8 @@ from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, Contents, decode, reco
 from pyovn.ovsdb.storage.position import Position, position_in_cluster
 from pyovn.runtime.io.storage import disk_world
 
-GZIP_MAGIC, GZIP_WINDOW = b"\x1f\x8b", 16 + zlib.MAX_WBITS
+GZIP_MAGIC = b"\x1f\x8b"
+GZIP_WINDOW = 16 + zlib.MAX_WBITS
 MAX_UNPACKED = 2 << 30
 OTHER_FORMATS = {
     rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar": "an archive, or compressed by something other than gzip: unpack it first",
@@ -144,7 +145,8 @@ def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
     """The decompressed gzip members, and a warning if the last one is truncated."""
     parts: list[bytes] = []
     while data.startswith(GZIP_MAGIC):
-        unpacker, room = zlib.decompressobj(GZIP_WINDOW), MAX_UNPACKED - sum(map(len, parts))
+        unpacker = zlib.decompressobj(GZIP_WINDOW)
+        room = MAX_UNPACKED - sum(map(len, parts))
         try:
             parts.append(unpacker.decompress(data, room + 1))
         except zlib.error as error:

@@ -39,7 +39,9 @@ def follow(client: BlockingClient, program: str, notify: OnNotification, asked: 
 
     `asked` has further management commands, each with its number of arguments. Notifications that a command causes are handled at once.
     """
-    loop, commands, ends = Loop(), Commands(), list[ConnectError]()
+    loop = Loop()
+    commands = Commands()
+    ends = list[ConnectError]()
 
     def listen() -> None:
         try:

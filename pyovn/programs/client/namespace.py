@@ -19,12 +19,37 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-_NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _GET_ADDRESS, _NEW_ROUTE, _GET_ROUTE = 16, 17, 18, 20, 22, 24, 26
-_LINK, _ADDRESS, _ROUTE, _NUMBER = struct.Struct("=BxHiII"), struct.Struct("=BBBBI"), struct.Struct("=BBBBBBBBI"), struct.Struct("=I")
-_IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MTU, _IFLA_LINKINFO, _IFLA_AF_SPEC, _IFLA_NET_NS_FD = 1, 3, 4, 18, 26, 28
-_IFLA_INFO_KIND, _IFLA_INFO_DATA, _VETH_INFO_PEER, _IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE = 1, 2, 1, 8, b"\1"
-_IFA_ADDRESS, _IFA_LOCAL, _IFA_F_NODAD = 1, 2, 0x2
-_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RT_TABLE_MAIN, _RTPROT_BOOT, _RTN_UNICAST = 1, 4, 5, 254, 3, 1
+_NEW_LINK = 16
+_DELETE_LINK = 17
+_GET_LINK = 18
+_NEW_ADDRESS = 20
+_GET_ADDRESS = 22
+_NEW_ROUTE = 24
+_GET_ROUTE = 26
+_LINK = struct.Struct("=BxHiII")
+_ADDRESS = struct.Struct("=BBBBI")
+_ROUTE = struct.Struct("=BBBBBBBBI")
+_NUMBER = struct.Struct("=I")
+_IFLA_ADDRESS = 1
+_IFLA_IFNAME = 3
+_IFLA_MTU = 4
+_IFLA_LINKINFO = 18
+_IFLA_AF_SPEC = 26
+_IFLA_NET_NS_FD = 28
+_IFLA_INFO_KIND = 1
+_IFLA_INFO_DATA = 2
+_VETH_INFO_PEER = 1
+_IFLA_INET6_ADDR_GEN_MODE = 8
+_IN6_ADDR_GEN_MODE_NONE = b"\1"
+_IFA_ADDRESS = 1
+_IFA_LOCAL = 2
+_IFA_F_NODAD = 0x2
+_RTA_DST = 1
+_RTA_OIF = 4
+_RTA_GATEWAY = 5
+_RT_TABLE_MAIN = 254
+_RTPROT_BOOT = 3
+_RTN_UNICAST = 1
 _IFF_UP = 0x1
 _LOOPBACK = 1
 """The index of the loopback device."""
@@ -76,7 +101,8 @@ class LinuxNamespace:
         return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
 
     def routes(self, name: str, /) -> list[Route]:
-        device, routes = attribute(_RTA_OIF, _NUMBER.pack(self._index(name))), []
+        device = attribute(_RTA_OIF, _NUMBER.pack(self._index(name)))
+        routes = []
         # Let the kernel filter the routes, because a host may have a million of them.
         with within(self._file), closing(Netlink(is_strict=True)) as netlink:
             for family, size in ((AF_INET, 4), (AF_INET6, 16)):
@@ -143,7 +169,8 @@ def _link_in(body: bytes) -> Link:
 
 
 def _route_in(body: bytes, address_size: int) -> Route:
-    (family, length), attrs = body[:2], dict(attributes(body[_ROUTE.size :]))
+    family, length = body[:2]
+    attrs = dict(attributes(body[_ROUTE.size :]))
     gateway = inet_ntop(family, attrs[_RTA_GATEWAY]) if _RTA_GATEWAY in attrs else ""
     return Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(address_size)))}/{length}", gateway)
 

@@ -23,10 +23,13 @@ MAX_BATCH = 256
 """The number of frames that one call reads from a device, so that it ends even in a flood."""
 BUFFER_BYTES = 1 << 21
 _ALL_PROTOCOLS = 3
-_SOL_PACKET, _PACKET_AUXDATA = 263, 8
+_SOL_PACKET = 263
+_PACKET_AUXDATA = 8
 _AUXDATA = struct.Struct("=I12xHH")
 """The status, the VLAN tag and its type in `struct tpacket_auxdata`."""
-_CHECKSUM_NOT_READY, _VLAN_VALID, _CHECKSUM_VALID = 0x08, 0x10, 0x80
+_CHECKSUM_NOT_READY = 0x08
+_VLAN_VALID = 0x10
+_CHECKSUM_VALID = 0x80
 
 
 class Place(NamedTuple):

@@ -11,7 +11,8 @@ from contextlib import ExitStack, suppress
 CLEAN_UP_S = 6
 """How long the process may continue after the first signal."""
 
-now, sleep = time.time, time.sleep
+now = time.time
+sleep = time.sleep
 
 
 def run_until_ended(work: Callable[[], None], clean_up: Callable[[], None]) -> None:
@@ -19,7 +20,8 @@ def run_until_ended(work: Callable[[], None], clean_up: Callable[[], None]) -> N
 
     The process must exit afterwards. It is ended `CLEAN_UP_S` after the first signal, in case a daemon or the output's reader hangs.
     """
-    is_working, is_signaled = True, False
+    is_working = True
+    is_signaled = False
 
     def on_signal(*_: object) -> None:
         nonlocal is_signaled

@@ -64,7 +64,10 @@ class _ByProgram:
     def __init__(self, process: subprocess.Popen[bytes], source: Stream) -> None:
         assert process.stdin
         assert process.stdout
-        self._process, self._source, self._input, self._output = process, source, process.stdin, process.stdout
+        self._process = process
+        self._source = source
+        self._input = process.stdin
+        self._output = process.stdout
         self._unwritten = b""
         os.set_blocking(self._input.fileno(), False)
 

@@ -16,7 +16,8 @@ def pages() -> list[Page]:
 
 def write(folder: Path) -> list[Path]:
     """Write all pages; returns the man pages."""
-    every, files = pages(), []
+    every = pages()
+    files = []
     names = {f"{page.name}.{page.section}" for page in every}
     (folder / "html").mkdir(parents=True, exist_ok=True)
     for page in every:

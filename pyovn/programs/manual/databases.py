@@ -78,7 +78,8 @@ def pages() -> Iterator[Page]:
 
 
 def _table(name: str, table: type[Table], settings: dict[str, type[Settings]]) -> Iterator[Part]:
-    schema, docs = table_schema(table), column_docs(table)
+    schema = table_schema(table)
+    docs = column_docs(table)
     yield Heading(f"{name} TABLE")
     yield Paragraph(table.__doc__ or "")
     for index in schema.indexes:
@@ -110,7 +111,8 @@ def type_text(type_: Type) -> str:
         return f"optional {key}"
     if not type_.is_set:
         return key
-    minimum, maximum = type_.min, type_.max
+    minimum = type_.min
+    maximum = type_.max
     count = f", at least {minimum}" if minimum and maximum is None else f", at most {maximum}" if maximum is not None else ""
     return f"set of {key}{count}"
 

@@ -49,7 +49,8 @@ def _head(title: str) -> str:
 
 
 def _parts(parts: Collection[Part], others: Collection[str]) -> list[str]:
-    lines, depth = [], -1
+    lines = []
+    depth = -1
     for part in parts:
         wanted = part.depth if isinstance(part, Entry) else -1
         lines += ["<dl>"] * (wanted - depth) + ["</dl>"] * (depth - wanted)

@@ -67,7 +67,8 @@ class Authorities:
 
     def certified_names(self) -> set[str]:
         """The hosts that are known to have a valid certificate."""
-        revocations, now = self.revocations(), time.time()
+        revocations = self.revocations()
+        now = time.time()
         return {each.name for each in self.issued() if each.ends > now and not is_revoked(each, revocations)}
 
     def _entry_for_all(self, name: str, revocations: dict[str, Revocation]) -> Revocation:

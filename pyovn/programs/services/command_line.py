@@ -24,7 +24,8 @@ UNIT_FAILS = 255
 
 def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
     """The directories of OVN and of Open vSwitch."""
-    ovn_, ovs = ovn_paths(env), ovs_paths(env)
+    ovn_ = ovn_paths(env)
+    ovs = ovs_paths(env)
     return (
         Folders(ovn_.rundir, ovn_.dbdir, env.get("OVN_LOGDIR") or "/var/log/ovn", f"{ovn_.sysconfdir}/ovn"),
         Folders(ovs.rundir, ovs.dbdir, ovs.logdir, f"{ovs.sysconfdir}/openvswitch"),

@@ -69,7 +69,8 @@ def _refuse_clustered(file: File) -> None:
 
 def _check_schema(file: File) -> None:
     """Raise if the file and the schema are of different databases, because a conversion would drop all rows."""
-    wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", file.path).strip()
+    wanted = run("ovsdb-tool", "schema-name", file.schema).strip()
+    name = run("ovsdb-tool", "db-name", file.path).strip()
     if name != wanted:
         raise ServiceError(f"{file.path} holds the database {name}, but {file.schema} is the schema of {wanted}")
 
@@ -78,7 +79,8 @@ def check_backup(file: File, backup: str) -> None:
     """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
     if file.cluster or _is_clustered(file.path):
         raise ServiceError(f"{file.path} belongs to a cluster; use `ovsdb-client restore` for a clustered database")
-    wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", backup).strip()
+    wanted = run("ovsdb-tool", "schema-name", file.schema).strip()
+    name = run("ovsdb-tool", "db-name", backup).strip()
     if name != wanted or _is_clustered(backup):
         raise ServiceError(f"{backup} is not a standalone backup of {wanted}")
     # Verify each record's checksum. ovsdb-server would silently drop a truncated last record, and in a backup that record holds all
@@ -136,7 +138,8 @@ def _convert(file: File, say: Callable[[str], object]) -> None:
     if run("ovsdb-tool", "needs-conversion", file.path, file.schema).strip() != "yes":
         return
     _check_schema(file)
-    old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
+    old = run("ovsdb-tool", "db-version", file.path).strip()
+    new = run("ovsdb-tool", "schema-version", file.schema).strip()
     if _numbers(old) > _numbers(new):
         say(f"{file.path} has schema {old}, which is newer than {new}; it is not converted.")
         return
@@ -165,7 +168,8 @@ def _unused(path: str) -> str:
 
 def _make_clustered(file: File, say: Callable[[str], object]) -> None:
     """Convert a standalone file to a clustered one. A cluster's first member keeps its rows; a joining member gets the cluster's."""
-    backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
+    backup = _unused(f"{file.path}.standalone")
+    made = _unused(f"{file.path}.clustered")
     names = {file.path: made, file.schema: file.path}
     rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
     say(f"Converting {file.path} to a clustered database, with {rows}; {backup} keeps the old file.")

@@ -16,7 +16,8 @@ from pyovn.programs.services.commands import TERMINAL_SIGNALS, ServiceError, war
 from pyovn.programs.services.service import hand_over
 from pyovn.runtime.io.folders import make_folders
 
-PATIENCE_S, STEP_S = 300.0, 0.05
+PATIENCE_S = 300.0
+STEP_S = 0.05
 
 
 @contextmanager

@@ -20,7 +20,8 @@ from pyovn.programs.services.commands import ServiceError, run
 RECONNECT_S = 10.0
 """How long the members of an existing cluster get to connect. Each tries again after at most 8 s."""
 QUERY_S = 3
-MESSAGE_S, MESSAGE_SIZE = 1.0, 4096
+MESSAGE_S = 1.0
+MESSAGE_SIZE = 4096
 
 
 def refuse_second_cluster(file: File, say: Callable[[str], object]) -> None:
@@ -34,7 +35,8 @@ def refuse_second_cluster(file: File, say: Callable[[str], object]) -> None:
         if file.cluster:
             record.unlink(missing_ok=True)
         return
-    name, address = run("ovsdb-tool", "schema-name", file.schema).strip(), file.cluster[-1]
+    name = run("ovsdb-tool", "schema-name", file.schema).strip()
+    address = file.cluster[-1]
     if not record.exists():
         if not (member := _running_member(file, name) or _connecting_member(address, say)):
             return

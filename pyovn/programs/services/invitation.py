@@ -105,7 +105,8 @@ def send(stream: socket.socket, message: Application | Welcome | Refusal) -> Non
 
 def receive(stream: socket.socket) -> bytes:
     """Receive a message's line, or the beginning of a line that is too long. The timeout is for the whole line."""
-    data, ends = bytearray(), time.monotonic() + TIMEOUT_S
+    data = bytearray()
+    ends = time.monotonic() + TIMEOUT_S
     while len(data) <= MAX_MESSAGE:
         if (left_s := ends - time.monotonic()) <= 0:
             raise TimeoutError("timed out")

@@ -200,7 +200,8 @@ def _serve(invitations: Invitations, listener: socket.socket, record: Record, ru
 def _context(invitations: Invitations, record: Record) -> ssl.SSLContext:
     """The server's TLS context. It is created for each client, because the certificates may have been renewed."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_3, ssl.CERT_OPTIONAL
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.verify_mode = ssl.CERT_OPTIONAL
     context.load_cert_chain(record.certificate, record.key)
     context.load_verify_locations(invitations.authorities.ca_cert(HOSTS))
     return context

@@ -42,11 +42,15 @@ def named_host(settings: Settings) -> str:
 
 def invite(settings: Settings, folders: Folders) -> None:
     """Enable TLS and RBAC if necessary, open an invitation for a host, and print its token."""
-    host, seconds, port = named_host(settings), number_of(settings, "valid-for", MAX_VALID_S), number_of(settings, "invite-port", 65535)
+    host = named_host(settings)
+    seconds = number_of(settings, "valid-for", MAX_VALID_S)
+    port = number_of(settings, "invite-port", 65535)
     check_options(settings["invite-remote"], "", "")
     given = given_address(settings)
-    southbound, authorities = Southbound(settings), Authorities.of(folders)
-    invitations, hostnames = Invitations(authorities), southbound.hostnames()
+    southbound = Southbound(settings)
+    authorities = Authorities.of(folders)
+    invitations = Invitations(authorities)
+    hostnames = southbound.hostnames()
     with keys.readable_by_all():
         make_folders(folders.settings, folders.logs)
     with authorities.locked():
@@ -54,7 +58,8 @@ def invite(settings: Settings, folders: Folders) -> None:
             authorities.need_keys()
         names = _names(host, hostnames)
         use = _use_of(names, hostnames, authorities)
-        listeners, members = southbound.tls_listeners(ROLE), hosts_in(",".join(southbound.members), "tcp", "ssl")
+        listeners = southbound.tls_listeners(ROLE)
+        members = hosts_in(",".join(southbound.members), "tcp", "ssl")
         address = given or address_for_hosts(listeners, hosts_in(settings["invite-remote"], "ssl") or members)
         listening_port = southbound.listening_port(listeners, address)
         sb_port = listening_port or southbound.free_port(address, listeners)
@@ -111,7 +116,8 @@ def _names(host: str, hostnames: dict[str, str]) -> list[str]:
 
 def _use_of(names: list[str], hostnames: dict[str, str], authorities: Authorities) -> str:
     """How one of an invitation's names is already in use; empty if none is."""
-    host, certified = names[0], authorities.certified_names()
+    host = names[0]
+    certified = authorities.certified_names()
     if host in hostnames:
         return f"the chassis {host} exists, with the hostname {hostnames[host] or '(none)'}"
     return next((f"{name} has a valid certificate" for name in names if name in certified), "")
@@ -151,7 +157,9 @@ def list_invitations(settings: Settings, folders: Folders) -> None:
 
 def cancel_invitation(settings: Settings, folders: Folders) -> None:
     """Make the unused tokens for a host invalid."""
-    host, invitations, count = named_host(settings), _readable(folders), 0
+    host = named_host(settings)
+    invitations = _readable(folders)
+    count = 0
     if invitations.folder.exists():
         with invitations.authorities.locked():
             count = invitations.cancel(host)

@@ -97,7 +97,9 @@ def apply(token: Token, request: str) -> Welcome:
 def client_context() -> ssl.SSLContext:
     """A TLS context that does not verify the server. A new host knows no CA yet, and checks the token's fingerprint instead."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode, context.minimum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_3
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
     return context
 
 

@@ -18,7 +18,8 @@ from pyovn.programs.services import service
 from pyovn.programs.services.commands import ServiceError, warn
 from pyovn.runtime.process.privileges import ids_of
 
-CENTRAL_KEY, HOST_KEY = "central-privkey.pem", "host-privkey.pem"
+CENTRAL_KEY = "central-privkey.pem"
+HOST_KEY = "host-privkey.pem"
 SAME_OWNER = (-1, -1)
 
 
@@ -48,7 +49,8 @@ def need_switch_access(daemon: Daemon, socket: str) -> None:
 
 
 def _can_read(user: str, file: Path) -> bool:
-    (uid, gid), status = ids_of(user), file.stat()
+    uid, gid = ids_of(user)
+    status = file.stat()
     permission = stat.S_IRUSR if status.st_uid == uid else stat.S_IRGRP if status.st_gid == gid else stat.S_IROTH
     return not uid or bool(status.st_mode & permission)
 

@@ -16,7 +16,9 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     """Remove a host. Its certificates are revoked before its chassis is deleted, so that the host cannot register again. An interrupted
     command can be repeated.
     """
-    host, southbound, authorities = named_host(settings), Southbound(settings), Authorities.of(folders)
+    host = named_host(settings)
+    southbound = Southbound(settings)
+    authorities = Authorities.of(folders)
     hostnames = southbound.hostnames()
     chassis = [host] if host in hostnames else sorted(name for name, hostname in hostnames.items() if hostname == host)
     if len(chassis) > 1:

@@ -29,12 +29,11 @@ from pyovn.runtime.io.folders import make_folders
 
 def renew_central(settings: Settings, folders: Folders) -> None:
     """Renew the certificates of both CAs and of the central node, and let hosts renew theirs for `--valid-for` seconds."""
-    seconds, port, address = (
-        number_of(settings, "valid-for", MAX_VALID_S),
-        number_of(settings, "invite-port", 65535),
-        given_address(settings),
-    )
-    southbound, authorities = Southbound(settings), Authorities.of(folders)
+    seconds = number_of(settings, "valid-for", MAX_VALID_S)
+    port = number_of(settings, "invite-port", 65535)
+    address = given_address(settings)
+    southbound = Southbound(settings)
+    authorities = Authorities.of(folders)
     invitations = Invitations(authorities)
     authorities.need_keys()
     with authorities.locked():
@@ -65,7 +64,8 @@ def renew_host(settings: Settings, folders: Folders) -> None:
     """Renew this host's certificate and fetch the current CA certificates, from the central node that has the CAs' keys. That is the node
     in `--db-sb-addr`, or else one of the host's southbound servers or the node that issued its last certificate.
     """
-    port, given = number_of(settings, "invite-port", 65535), given_address(settings)
+    port = number_of(settings, "invite-port", 65535)
+    given = given_address(settings)
     key, certificate, central_ca, host_ca = join.tls_files(Path(folders.settings).absolute())
     record = certificate.with_name(join.CENTRAL_ADDRESS)
     recorded = record.read_text().split() if record.exists() else []
@@ -118,7 +118,8 @@ def list_certificates(settings: Settings, folders: Folders) -> None:
     """Print when the certificates expire: those of the CAs and the central node, and the latest certificate of each host."""
     authorities = Authorities.of(folders)
     authorities.need_keys()
-    southbound, revocations = Southbound(settings), authorities.revocations()
+    southbound = Southbound(settings)
+    revocations = authorities.revocations()
     own = (*map(authorities.ca_cert, (CENTRAL, HOSTS)), *map(Path, southbound.tls_files(authorities)[1:2]))
     lines = {str(file): _validity(read_certificate(file)) for file in own}
     hosts = dict.fromkeys(southbound.hostnames(), "no certificate is recorded")
@@ -129,5 +130,6 @@ def list_certificates(settings: Settings, folders: Folders) -> None:
 
 
 def _validity(certificate: Certificate) -> str:
-    left_s, end = certificate.ends - time.time(), format_time(certificate.ends)
+    left_s = certificate.ends - time.time()
+    end = format_time(certificate.ends)
     return f"expired at {end}" if left_s < 0 else f"valid until {end}{', which is soon' * (left_s < EXPIRY_WARNING_S)}"

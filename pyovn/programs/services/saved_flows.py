@@ -225,7 +225,8 @@ def _connect(rundir: str, bridge: str, versions: Sequence[int] = VERSIONS) -> Op
 
 def _clear(client: OpenFlowClient) -> None:
     meters = [of.MeterMod(of.MeterCommand.DELETE, of.ALL_METERS)] if client.version >= OF13 else []
-    flows, groups = of.FlowMod(command=of.FlowCommand.DELETE, table=of.ALL_TABLES), of.GroupMod(of.GroupCommand.DELETE, of.ALL_GROUPS)
+    flows = of.FlowMod(command=of.FlowCommand.DELETE, table=of.ALL_TABLES)
+    groups = of.GroupMod(of.GroupCommand.DELETE, of.ALL_GROUPS)
     client.send_checked(flows, groups, *meters, of.TlvTableMod(of.TlvCommand.CLEAR))
 
 
@@ -239,7 +240,8 @@ def _send_messages(client: OpenFlowClient, file: Path, lines: list[str]) -> list
         return lines
     if content[:4] != _checksum(lines, content[4:], client.version):
         return lines
-    refused, at = set(), 4
+    refused = set()
+    at = 4
     while at < len(content):
         batch: list[bytes] = []
         while at < len(content) and len(batch) < BATCH:
@@ -253,7 +255,8 @@ def _send_messages(client: OpenFlowClient, file: Path, lines: list[str]) -> list
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
     """Send each line as its own message, so that a refused line does not affect the others. Yields the refused lines with the reasons."""
     for start in range(0, len(lines), BATCH):
-        sent, messages = {}, []
+        sent = {}
+        messages = []
         for line in lines[start : start + BATCH]:
             try:
                 messages.append(client.encode(parse(line)))

@@ -55,7 +55,8 @@ class Database:
     """A local database server; `name` is its prefix in ovn-ctl's options, such as "sb"."""
 
     def __init__(self, settings: Settings, name: str) -> None:
-        self.settings, self.name = settings, name
+        self.settings = settings
+        self.name = name
         self.server = ovn.server(name, settings)
         self.schema, self.global_table, self.client = ovn.SCHEMAS[name]
 
@@ -104,7 +105,8 @@ class Southbound(Database):
         """The TLS remotes among `remotes` that should lead to this database, but that none of its listeners accepts. A cluster's members
         share the listeners, so there any remote should. Otherwise only one with this node's `address` should; others may be relays.
         """
-        listeners, unserved = [*self.tls_listeners(ROLE), *self.tls_listeners("")], []
+        listeners = [*self.tls_listeners(ROLE), *self.tls_listeners("")]
+        unserved = []
         for text in remotes.replace(",", " ").split():
             with suppress(RemoteError):
                 remote = parse_remote(text)
@@ -161,7 +163,8 @@ class Southbound(Database):
         if files:
             return files[0], files[1]
         name = str(authorities.folder.with_name("central"))
-        key, certificate = f"{name}-privkey.pem", f"{name}-cert.pem"
+        key = f"{name}-privkey.pem"
+        certificate = f"{name}-cert.pem"
         if not os.path.exists(certificate):
             pki.request(name, pki.BITS, force=True, is_unique=True)
             pki.sign(name, authorities.folder, CENTRAL, force=False)

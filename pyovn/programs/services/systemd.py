@@ -18,7 +18,8 @@ from pyovn.programs.services import commands, service
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.runtime import pki
 
-UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
+UNIT_FOLDER = "/etc/systemd/system"
+PACKAGED_UNITS = "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
 """The systemctl option that starts or stops only the named unit. Without it, systemd would also start the wanted units, and so take
 over daemons that the command does not name. And if the command itself runs in another unit, an ordering between the two units would
@@ -83,7 +84,8 @@ def _unit_for(daemon: Daemon, settings: Settings) -> str:
 
 def supervising_unit(daemon: Daemon, settings: Settings) -> str:
     """The systemd unit that has the running daemon as its main process; empty if there is none."""
-    unit, pid = _unit_for(daemon, settings), service.pid_of(daemon)
+    unit = _unit_for(daemon, settings)
+    pid = service.pid_of(daemon)
     return unit if unit and pid and _show(unit, "MainPID") == str(pid) else ""
 
 

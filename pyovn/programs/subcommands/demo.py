@@ -61,7 +61,8 @@ def _play_all(*, verbose: bool) -> bool:
         networks.append(Network())
         return networks[-1]
 
-    sites, reports = PageSites(new_network), [Report(name, read_page(load(name))) for name in PAGES]
+    sites = PageSites(new_network)
+    reports = [Report(name, read_page(load(name))) for name in PAGES]
     say("Five tutorials run on simulated hosts, with the code of the real daemons:\n")
     for report in reports:
         page = report.page
@@ -74,7 +75,8 @@ def _play_all(*, verbose: bool) -> bool:
             say(f"    stopped: {report.stopped}\n")
     verdicts = [played.verdict for report in reports for played in report.played]
     wrong = len(verdicts) - verdicts.count(Verdict.AS_WRITTEN)
-    hosts, passed = sum(len(network.nodes) for network in networks), sum(network.now for network in networks)
+    hosts = sum(len(network.nodes) for network in networks)
+    passed = sum(network.now for network in networks)
     result = f"{wrong} not as written" if wrong else "all as written"
     say(f"{len(verdicts)} commands on {hosts} simulated hosts, {result}; {passed:.0f} s of simulated time.\n")
     return all(report.fine for report in reports)

@@ -28,7 +28,8 @@ class LabMap:
 
     def __init__(self, cloud: Cloud) -> None:
         self._cloud = cloud
-        self._view, self._loop = View(*self._copies(), is_live=True), Loop()
+        self._view = View(*self._copies(), is_live=True)
+        self._loop = Loop()
         network = Network(self._loop, ovs_paths(os.environ).rundir)
         questions = Questions(self._loop, self._view, (), {})
         service = Service(network, Site(self._view, questions.ask, self._metrics, (), questions.ask_briefly))

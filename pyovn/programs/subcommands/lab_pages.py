@@ -100,7 +100,8 @@ def _new_site(options: Options, simulated: list[Network], opened: ExitStack) -> 
 
 
 def _agrees(pages: list[Page], options: Options) -> bool:
-    reports, sites = [Report("", page) for page in pages], PageSites(DryRun)
+    reports = [Report("", page) for page in pages]
+    sites = PageSites(DryRun)
     commands = [(each.host, each.step.command) for report in reports for each in play(report, sites)]
     hosts = dict.fromkeys(host for report in reports for host in report.hosts)
     if any(report.stopped for report in reports):
@@ -120,5 +121,6 @@ def _conclude(reports: list[Report], simulated: list[Network], options: Options)
         return
     say(harmless("".join(f"\n{line}" for report in reports for line in report.summary())) + "\n")
     if simulated:
-        passed, packets = sum(each.now for each in simulated), sum(each.underlay.packets for each in simulated)
+        passed = sum(each.now for each in simulated)
+        packets = sum(each.underlay.packets for each in simulated)
         say(f"In the simulated networks {passed:.1f} s passed, and {packets} packets crossed tunnels.\n")

@@ -77,7 +77,8 @@ def _use_real(topology: Topology, options: Options) -> int:
     from pyovn.lab.real.real_network import RealNetwork
 
     check_machine()
-    dry_run, uses_own = DryRun(), not options.last("real", "")
+    dry_run = DryRun()
+    uses_own = not options.last("real", "")
     build(topology, dry_run)
     also = "The hosts see the files of this machine." + "".join(
         f"\n{container_engine()} runs {name} from {vm.image}, and fetches that if needed." for name, vm in topology.vms.items() if vm.image

@@ -58,7 +58,8 @@ from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb, vswitch
 
 NAME = "pyovn map"
-PORT, LOOPBACK = "8642", "127.0.0.1"
+PORT = "8642"
+LOOPBACK = "127.0.0.1"
 OPTIONS = (
     Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, its file, a directory or an archive"),
     Option("sb", "required", metavar="REMOTE|FILE", help="remotes of the southbound database, or its file"),
@@ -129,7 +130,8 @@ class Questions:
     def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
         """Answer as `pyovn why` does. It opens its own connections to the servers, because the map's replicas have no logical flows."""
         with ExitStack() as clients:
-            has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
+            has_hosts = self._view.southbound is not None
+            fetches = list[Fetch]()
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
                 target = Target(where, module.SCHEMA, must_be_current=True, tls=self._tls)
                 client = clients.enter_context(closing(connect(target))) if is_remote(where) else None
@@ -141,7 +143,8 @@ class Questions:
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
         # Drop the cached copy, because testing a fix changes it.
-        copy, self._latest = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows), None
+        copy = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows)
+        self._latest = None
         result = tried(result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts)
         return readable_answer(ReadNetwork(*copy.fetches), result, everything=True)
 
@@ -160,7 +163,8 @@ class ZoneQuestions(Questions):
 
     def __init__(self, loop: Loop, view: View, network: ZoneNetwork, boxes: Mapping[str, str]) -> None:
         super().__init__(loop, view, (), {})
-        self._network, self._boxes = network, boxes
+        self._network = network
+        self._boxes = boxes
 
     def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
         options = ["no-hosts"] * (not self._network.on_hosts) + ["no-preview"] * (not tests_fix)

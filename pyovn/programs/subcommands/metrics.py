@@ -87,7 +87,8 @@ def _serve(options: Options) -> None:
     loop = Loop()
     network = Network(loop, "", Tls(TlsSettings()))
     service = Service(network, Exporter(partial(_collect_in_fork, loop, options), options.all("name")))
-    address, port = options.last("listen", LOOPBACK), options.last("port", PORT)
+    address = options.last("listen", LOOPBACK)
+    port = options.last("port", PORT)
     try:
         ip_address(address or LOOPBACK)
     except ValueError:

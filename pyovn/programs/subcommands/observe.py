@@ -14,7 +14,8 @@ from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.programs.client.polling import now, run_until_ended, sleep, time_of_day
 
-PATIENCE_S, RECHECK_S = 5.0, 0.01
+PATIENCE_S = 5.0
+RECHECK_S = 0.01
 
 
 def main(words: list[str]) -> int:

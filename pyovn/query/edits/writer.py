@@ -18,7 +18,8 @@ from pyovn.core.machine import NEVER
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 
-RETRY_S, RETRY_MAX_S = 1.0, 8.0
+RETRY_S = 1.0
+RETRY_MAX_S = 8.0
 PARTS = 8
 """The number of parts into which a refused transaction is split."""
 NOT_SENT = "not connected"
@@ -62,14 +63,17 @@ class Writer(Generic[U]):
     """Writes to one database."""
 
     def __init__(self, name: str, store: Store, units: Units[U], log: logging.Logger) -> None:
-        self.name, self.store = name, store
-        self._units, self._log = units, log
+        self.name = name
+        self.store = store
+        self._units = units
+        self._log = log
         self.count = 0
         """The number of transactions sent."""
         self._sent: list[tuple[Pending, Sequence[U]]] = []
         """The transactions whose results have not been read yet."""
         self._refused: dict[Key, Refusal] = {}
-        self._again_at, self._retry_s = 0.0, RETRY_S
+        self._again_at = 0.0
+        self._retry_s = RETRY_S
         self._reached = False
         """Whether the server was connected at the last check."""
         self._is_lost = False
@@ -112,7 +116,8 @@ class Writer(Generic[U]):
             for part in self._read_results(now):
                 self._transact(list(filter(self._units.is_wanted, part)))
         if self._awaits_server and self.store.connected:
-            self._again_at, self._awaits_server = 0.0, False
+            self._again_at = 0.0
+            self._awaits_server = False
         return not self._sent and now >= self._again_at
 
     def take_loss(self) -> bool:
@@ -170,7 +175,8 @@ class Writer(Generic[U]):
         return parts
 
     def _accept(self, units: Sequence[U]) -> None:
-        self._again_at, self._retry_s = 0.0, RETRY_S
+        self._again_at = 0.0
+        self._retry_s = RETRY_S
         if self._refused:
             for unit in units:
                 self._refused.pop(self._units.key(unit), None)

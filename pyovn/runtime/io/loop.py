@@ -21,7 +21,8 @@ from pyovn.core.loop import Task
 from pyovn.core.machine import NEVER, Machine
 from pyovn.runtime.io.replay import Player, Recorder
 
-WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
+WAKEUPS = counter("poll_wakeup")
+ZERO_TIMEOUTS = counter("poll_zero_timeout")
 LONG_ITERATIONS = counter("long_poll_interval")
 LONG_ITERATION_S = 1.0
 CPU_SAMPLE_S = 0.02

@@ -31,7 +31,9 @@ from pyovn.runtime.io.unixsocket import bind_unix
 log = logging.getLogger("socket_util")
 tls_log = logging.getLogger("stream_ssl")
 
-STREAMS, LISTENERS, ACCEPTED = counter("stream_open"), counter("pstream_open"), counter("stream_accept")
+STREAMS = counter("stream_open")
+LISTENERS = counter("pstream_open")
+ACCEPTED = counter("stream_accept")
 
 BACKLOG_LIMIT = 1024 * 1024
 """The size of the output backlog, in bytes, above which a peer counts as slow."""

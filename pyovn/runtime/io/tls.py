@@ -56,7 +56,8 @@ class Tls(Identity):
 
         Calls with the same `iteration` of the event loop look at the list's files only once, because a commit may go to all clients.
         """
-        file, is_checked = self.revocation_file, iteration is not None and iteration == self._checked_in
+        file = self.revocation_file
+        is_checked = iteration is not None and iteration == self._checked_in
         self._checked_in = iteration
         if file and not is_checked and (file, _stamp(file), _stamp(revocation_marker(file))) != self._revocations_of:
             self._read_revocations(file)
@@ -76,7 +77,8 @@ class Tls(Identity):
                 self._revocations = None
             log.error("%s (%s)", error, "refusing all TLS clients" if self._revocations is None else "its last contents stay in use")
         else:
-            self._last_read_file, self._marker_at_last_read = file, marker
+            self._last_read_file = file
+            self._marker_at_last_read = marker
 
     def expiry_times(self) -> dict[str, int]:
         self._current()
@@ -132,7 +134,8 @@ class Tls(Identity):
     def _current(self) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
         made_of = (self.settings, tuple(_stamp(name) for name in self.settings.files))
         if made_of != self._made_of:
-            self._made_of, before = made_of, self._contexts
+            self._made_of = made_of
+            before = self._contexts
             try:
                 self._contexts = _contexts(self.settings, self.bootstrapping)
                 self._expiry_times = dict(_expiry_times(self.settings)) if any(self._contexts) else {}
@@ -240,7 +243,8 @@ def set_ciphersuites(context: ssl.SSLContext, suites: str) -> None:
     import ctypes
 
     call = ctypes.CDLL(_ssl.__file__).SSL_CTX_set_ciphersuites
-    call.argtypes, call.restype = (ctypes.c_void_p, ctypes.c_char_p), ctypes.c_int
+    call.argtypes = (ctypes.c_void_p, ctypes.c_char_p)
+    call.restype = ctypes.c_int
     # The pointer to OpenSSL's context is the first member of CPython's object.
     handle = ctypes.c_void_p.from_address(id(context) + object.__basicsize__)
     if not call(handle.value, suites.encode()):

@@ -96,7 +96,9 @@ class Worker:
 
     def __init__(self, loop: Loop, on_changes_done: Callable[[], None], *, has_thread: bool = True) -> None:
         """Without `has_thread`, the calls block the loop. A recording needs that, because it cannot replay the timing of a thread."""
-        self.loop, self._on_changes_done, self._has_thread = loop, on_changes_done, has_thread
+        self.loop = loop
+        self._on_changes_done = on_changes_done
+        self._has_thread = has_thread
         self.changes: deque[Callable[[], Job]] = deque()
         """The changes that have not ended, including the one that runs."""
         self.chores: list[Chore] = []
@@ -190,7 +192,10 @@ class Chore:
     """
 
     def __init__(self, worker: Worker, job: Callable[[], Job], descriptors: Sequence[int] = (), interval_s: float = NEVER) -> None:
-        self._worker, self._job, self._descriptors, self._interval_s = worker, job, descriptors, interval_s
+        self._worker = worker
+        self._job = job
+        self._descriptors = descriptors
+        self._interval_s = interval_s
         self.at = NEVER
         worker.chores.append(self)
         self._await_cause()

@@ -38,8 +38,10 @@ class _Message(ctypes.Structure):
     _fields_ = (("head", _Head), ("size", ctypes.c_uint32))
 
 
-_STEP, _WORD = ctypes.sizeof(_Message), ctypes.sizeof(ctypes.c_size_t)
-_SIZE_AT, _BESIDE_SIZE_AT = _Message.size.offset, _Head.beside_size.offset
+_STEP = ctypes.sizeof(_Message)
+_WORD = ctypes.sizeof(ctypes.c_size_t)
+_SIZE_AT = _Message.size.offset
+_BESIDE_SIZE_AT = _Head.beside_size.offset
 
 
 class Batch:
@@ -50,7 +52,8 @@ class Batch:
         self._room, self._beside = (mmap.mmap(-1, NUMBER * size, mmap.MAP_PRIVATE) for size in (MAX_FRAME, _BESIDE))
         at = [ctypes.addressof(ctypes.c_char.from_buffer(each)) for each in (self._room, self._beside)]
         self._pieces = (ctypes.c_size_t * (2 * NUMBER))(*(word for n in range(NUMBER) for word in (at[0] + n * MAX_FRAME, MAX_FRAME)))
-        piece, pieces = 2 * _WORD, ctypes.addressof(self._pieces)
+        piece = 2 * _WORD
+        pieces = ctypes.addressof(self._pieces)
         heads = (_Head(None, 0, pieces + n * piece, 1, at[1] + n * _BESIDE, _BESIDE, 0) for n in range(NUMBER))
         messages = (_Message * NUMBER)(*(_Message(head, 0) for head in heads))
         self._at = ctypes.byref(messages)
@@ -64,7 +67,8 @@ class Batch:
         count = self._receive(descriptor, self._at, NUMBER, socket.MSG_DONTWAIT, None)
         if count <= 0:
             return []
-        room, beside = self._room, self._beside
+        room = self._room
+        beside = self._beside
         found = [
             (room[at : at + head], room[at + head : at + size], beside[beside_at : beside_at + beside_size])
             for (at, beside_at), size, beside_size in zip(_PLACES[:count], self._sizes, self._beside_sizes)
@@ -91,7 +95,8 @@ class SendBatch:
 
     def send(self, descriptor: int, messages: Sequence[bytes]) -> int:
         """Send up to `NUMBER` messages, not all of them empty; returns how many the kernel took before it refused one."""
-        room, sizes = bytearray().join(messages), array("L", map(len, messages))
+        room = bytearray().join(messages)
+        sizes = array("L", map(len, messages))
         start = ctypes.addressof(ctypes.c_char.from_buffer(room))
         self._words[0 : 2 * len(sizes) : 2] = array("L", accumulate(sizes[:-1], initial=start))
         self._words[1 : 2 * len(sizes) : 2] = sizes

@@ -20,14 +20,21 @@ Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144
 _MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
-_PROG_BY_ID, _MAP_BY_ID, _OBJ_INFO, _PROG_QUERY, _LOOKUP_BATCH = 13, 14, 15, 16, 24
+_PROG_BY_ID = 13
+_MAP_BY_ID = 14
+_OBJ_INFO = 15
+_PROG_QUERY = 16
+_LOOKUP_BATCH = 24
 _BTF_LOAD = 18
-HASH, ARRAY, PER_CPU_ARRAY = 1, 2, 6
+HASH = 1
+ARRAY = 2
+PER_CPU_ARRAY = 6
 MAX_NAME = 15
 _SCHED_CLS = 3
 INGRESS, EGRESS = 46, 47
 """The tcx attach types BPF_TCX_INGRESS and BPF_TCX_EGRESS."""
-_NOT_PREALLOCATED, _MAPPABLE = 1, 1 << 10
+_NOT_PREALLOCATED = 1
+_MAPPABLE = 1 << 10
 _PORTION = 8192
 
 
@@ -136,8 +143,10 @@ class Map:
         """Yield all entries in batches, as (concatenated keys, concatenated values). The kernel iterates by hash bucket, so an entry
         that exists throughout is returned exactly once.
         """
-        keys, values = _buffer(bytes(self.key_size * _PORTION)), _buffer(bytes(self.value_size * _PORTION))
-        here, result = None, 0
+        keys = _buffer(bytes(self.key_size * _PORTION))
+        values = _buffer(bytes(self.value_size * _PORTION))
+        here = None
+        result = 0
         while result == 0:
             after = _buffer(bytes(max(4, self.key_size)))
             result, attributes = _call(_LOOKUP_BATCH, "QQQQIIQQ", here, after, keys, values, _PORTION, self.descriptor, 0, 0)
@@ -173,7 +182,8 @@ def detach(program: int, ifindex: int, hook: int = INGRESS) -> bool:
     return _call(_PROG_DETACH, _ATTACHING, ifindex, program, hook, 0, 0, 0, 0)[0] == 0
 
 
-_ATTACHING, _BEFORE = "IIIIIIQ", 1 << 3
+_ATTACHING = "IIIIIIQ"
+_BEFORE = 1 << 3
 
 
 def attached(ifindex: int, hook: int = INGRESS) -> tuple[int, ...]:
@@ -216,7 +226,11 @@ def maps_of(program: int) -> dict[str, Map]:
     return found
 
 
-_INFO_SIZE, _MAP_COUNT_AT, _NAME_AT, _MAX_MAPS, _MAX_PROGRAMS = 240, 52, 64, 64, 64
+_INFO_SIZE = 240
+_MAP_COUNT_AT = 52
+_NAME_AT = 64
+_MAX_MAPS = 64
+_MAX_PROGRAMS = 64
 
 
 def _info(descriptor: int, asked: bytes) -> bytes:

@@ -31,7 +31,8 @@ class SharedArray(Generic[Value]):
     """An eBPF array map, memory-mapped into this process."""
 
     def __init__(self, kernel: bpf.Map, value: type[Value]) -> None:
-        self.value, self.length = value, kernel.entries
+        self.value = value
+        self.length = kernel.entries
         self.stride = sizeof(value) + 7 & ~7
         self.memory = mmap.mmap(kernel.descriptor, self.length * self.stride)
         self.words = memoryview(self.memory).cast("q")
@@ -41,7 +42,8 @@ class SharedArray(Generic[Value]):
         return self.value.from_buffer(self.memory, index * self.stride)
 
     def __setitem__(self, index: int, value: Value | bytes) -> None:
-        content, at = bytes(value), index * self.stride
+        content = bytes(value)
+        at = index * self.stride
         self.memory[at : at + len(content)] = content
 
 
@@ -49,7 +51,8 @@ class SharedHash(Generic[Key, Value]):
     """An eBPF hash map, with typed keys and values."""
 
     def __init__(self, kernel: bpf.Map, declared: Hash[Key, Value]) -> None:
-        self._kernel, self._declared = kernel, declared
+        self._kernel = kernel
+        self._declared = declared
 
     def put(self, key: Key, value: Value) -> None:
         """Add or replace an entry; `BpfError` if there is no room."""
@@ -77,7 +80,9 @@ class Maps:
         """A map's name in the kernel is `prefix` plus its declared name. A map in `inherited` with that name is reused instead of
         created, and `close` closes it too. `lengths` overrides the declared sizes.
         """
-        self._prefix, self._lengths, self._open = prefix, dict(lengths), dict(inherited)
+        self._prefix = prefix
+        self._lengths = dict(lengths)
+        self._open = dict(inherited)
 
     def _name_of(self, declared: Map[Any]) -> str:
         return (self._prefix + declared.name)[: bpf.MAX_NAME]

@@ -25,9 +25,14 @@ TYPE_AND_VLAN_ID = 0xFFFF0FFF
 PAUSE_FACTOR = 20
 """After a search, the next one waits this many times as long as it took. That bounds the cost on a host with many containers."""
 
-_DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER, _GET_NAMESPACE_ID = 37, 44, 45, 90
-_VLAN_ID, _VLAN_PROTOCOL = 1, 5
-_NETNSA_NSID, _NETNSA_FD = 1, 3
+_DELETE_QDISC = 37
+_NEW_FILTER = 44
+_DELETE_FILTER = 45
+_GET_NAMESPACE_ID = 90
+_VLAN_ID = 1
+_VLAN_PROTOCOL = 5
+_NETNSA_NSID = 1
+_NETNSA_FD = 3
 
 
 class Sharing(IntEnum):
@@ -61,7 +66,8 @@ class DeviceUsers:
         self._now = now
         self._watch = Watch(LINKS | TRAFFIC_CONTROL)
         self._uppers: dict[int, Uppers] = {}
-        self._is_outdated, self._paused_until = True, 0.0
+        self._is_outdated = True
+        self._paused_until = 0.0
 
     def fileno(self) -> int:
         """The descriptor to watch for changes."""
@@ -89,7 +95,9 @@ class DeviceUsers:
 
     def _search(self) -> set[int]:
         """Read the upper devices again; returns the indexes of the devices for which the result has changed."""
-        started, old, new = self._now(), self._uppers, dict[int, Uppers]()
+        started = self._now()
+        old = self._uppers
+        new = dict[int, Uppers]()
         for link in _upper_links():
             lower = link.number(links.IFLA_LINK)
             tags, sharing = new.get(lower, Uppers())
@@ -97,7 +105,8 @@ class DeviceUsers:
                 new[lower] = Uppers(tags, max(sharing, _SHARING[kind]))
             else:
                 new[lower] = Uppers(tags | {_tag_of(link)}, sharing)
-        self._uppers, self._is_outdated = new, False
+        self._uppers = new
+        self._is_outdated = False
         self._paused_until = self._now() + PAUSE_FACTOR * (self._now() - started)
         return {ifindex for ifindex in old.keys() | new.keys() if old.get(ifindex) != new.get(ifindex)}
 

@@ -31,7 +31,10 @@ from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
 NETLINK_GENERIC = 16
 _CAP_ACK = 10
-_CTRL, _CTRL_GETFAMILY, _CTRL_FAMILY_ID, _CTRL_FAMILY_NAME = 16, 3, 1, 2
+_CTRL = 16
+_CTRL_GETFAMILY = 3
+_CTRL_FAMILY_ID = 1
+_CTRL_FAMILY_NAME = 2
 BUFFER, BATCH = 1 << 21, 1 << 15
 """The size of the socket buffers, and the number of request bytes sent at once, chosen so that the replies fit into the buffer."""
 PATIENCE_S = 0.002
@@ -54,7 +57,8 @@ class Channel:
     """A netlink socket for requests. The kernel processes requests during the send call, so the replies are ready without waiting."""
 
     def __init__(self, protocol: int = NETLINK_GENERIC) -> None:
-        self._protocol, self._sock = protocol, open_socket(protocol)
+        self._protocol = protocol
+        self._sock = open_socket(protocol)
         self._replies = select.poll()
         """Tells whether a reply waits. Most requests have none, and a failing `recv` costs several times as much."""
         self._replies.register(self._sock, select.POLLIN)
@@ -85,7 +89,8 @@ class Channel:
                     self._collect(replies)
                 except OSError as error:
                     replies = dict.fromkeys(range(number + 1 - len(parts), number + 1), error) | replies
-                parts, size = [], 0
+                parts = []
+                size = 0
         return replies
 
     def _collect(self, replies: dict[int, bytes | OSError]) -> None:
@@ -125,9 +130,11 @@ class Channel:
         makes the system calls, because with a filter the kernel may walk a whole table in one call.
         """
         with open_socket(self._protocol) as sock, ThreadPoolExecutor(1) as thread:
-            request, is_last = message(family, REQUEST | DUMP, 0, body), False
+            request = message(family, REQUEST | DUMP, 0, body)
+            is_last = False
             while not is_last:
-                received, request = thread.submit(_exchange, sock, request), b""
+                received = thread.submit(_exchange, sock, request)
+                request = b""
                 while not wait((received,), PATIENCE_S).done:
                     yield []
                 replies, is_last = replies_in(received.result(), 0)

@@ -18,16 +18,24 @@ from pyovn.runtime.linux.netlink import ACK, CREATE, DUMP, REQUEST, Netlink, att
 
 log = logging.getLogger("netdev")
 
-TABLE, CHAIN = b"ovs-vswitchd", b"from-"
+TABLE = b"ovs-vswitchd"
+CHAIN = b"from-"
 
 _NETFILTER = 12
-_NFTABLES, _NETDEV = 10, 5
-_BATCH_BEGIN, _BATCH_END = 0x10, 0x11
+_NFTABLES = 10
+_NETDEV = 5
+_BATCH_BEGIN = 0x10
+_BATCH_END = 0x11
 _NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _GET_CHAIN, _DELETE_CHAIN = (_NFTABLES << 8 | number for number in (0, 2, 3, 4, 5))
-_NEW_RULE, _DELETE_RULES, _APPEND = _NFTABLES << 8 | 6, _NFTABLES << 8 | 8, 0x800
-_VERDICT_REGISTER, _REGISTER, _ACCEPT = 0, 1, 1
+_NEW_RULE = _NFTABLES << 8 | 6
+_DELETE_RULES = _NFTABLES << 8 | 8
+_APPEND = 0x800
+_VERDICT_REGISTER = 0
+_REGISTER = 1
+_ACCEPT = 1
 _META_PACKET_TYPE = 19
-_OWNED, _LASTING = 0x2, 0x4
+_OWNED = 0x2
+_LASTING = 0x4
 _EDGE = struct.pack(">BBH", 0, 0, _NFTABLES)
 _FAMILY = struct.pack(">BBH", _NETDEV, 0, 0)
 _OURS = attribute(1, TABLE + b"\0")
@@ -148,7 +156,8 @@ def _chain(name: str) -> bytes:
 
 def _accept_tag(tag: int) -> bytes:
     """The expressions of a rule that accepts frames with this outer VLAN tag: load the tag, mask it, compare it, accept."""
-    register, mask = _number(1, _REGISTER), TYPE_AND_VLAN_ID.to_bytes(4)
+    register = _number(1, _REGISTER)
+    mask = TYPE_AND_VLAN_ID.to_bytes(4)
     return (
         _expression(b"payload", register, _number(2, 0), _number(3, 12), _number(4, 4))
         + _expression(b"bitwise", register, _number(2, _REGISTER), _number(3, 4), _value(4, mask), _value(5, bytes(4)))

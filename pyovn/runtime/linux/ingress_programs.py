@@ -20,12 +20,23 @@ FAMILY = "ov_"
 _OURS = FAMILY, "ovs_ports", "ovs_flows"
 """The name prefixes that identify ovs-vswitchd's eBPF programs, including those of pyovn 26.3.0."""
 
-_NEW_QDISC, _NEW_FILTER, _DELETE_FILTER, _GET_FILTER = 36, 44, 45, 46
-_MESSAGE, _NUMBER = struct.Struct("=B3xiIII"), struct.Struct("=I")
-_CLSACT_HANDLE, _CLSACT = 0xFFFF0000, 0xFFFFFFF1
+_NEW_QDISC = 36
+_NEW_FILTER = 44
+_DELETE_FILTER = 45
+_GET_FILTER = 46
+_MESSAGE = struct.Struct("=B3xiIII")
+_NUMBER = struct.Struct("=I")
+_CLSACT_HANDLE = 0xFFFF0000
+_CLSACT = 0xFFFFFFF1
 _PARENTS = {bpf.INGRESS: 0xFFFFFFF2, bpf.EGRESS: 0xFFFFFFF3}
-_HANDLE, _FIRST_FOR_ALL_PROTOCOLS = 0x6F7673, 1 << 16 | 0x0300
-_KIND, _OPTIONS, _DESCRIPTOR, _FLAGS, _ID, _DIRECT_ACTION = 1, 2, 6, 8, 11, 1
+_HANDLE = 0x6F7673
+_FIRST_FOR_ALL_PROTOCOLS = 1 << 16 | 0x0300
+_KIND = 1
+_OPTIONS = 2
+_DESCRIPTOR = 6
+_FLAGS = 8
+_ID = 11
+_DIRECT_ACTION = 1
 
 
 def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
@@ -101,7 +112,8 @@ def has_others(ifindex: int) -> bool:
 def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int], int]]:
     """Yield the descriptors of ovs-vswitchd's eBPF programs on a device, and the number of other tools' programs and filters."""
     filters = _filters(ifindex, hook)
-    ours, every = [], [*bpf.attached(ifindex, hook), *filters]
+    ours = []
+    every = [*bpf.attached(ifindex, hook), *filters]
     with ExitStack() as opened:
         for number in filter(None, every):
             # Skip a program that has been unloaded since it was listed.

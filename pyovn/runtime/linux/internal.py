@@ -68,7 +68,8 @@ class InternalPorts:
         far = self._ask(by_index(near.number(links.IFLA_LINK)) + where) if links.IFLA_LINK in near.attributes else None
         if far is None:
             return None
-        mac, mtu = far.attributes.get(links.IFLA_ADDRESS, b"").hex(":"), far.number(links.IFLA_MTU)
+        mac = far.attributes.get(links.IFLA_ADDRESS, b"").hex(":")
+        mtu = far.number(links.IFLA_MTU)
         return LinkState(name, far.ifindex, mac, mtu, bool(far.flags & links.IFF_UP), bool(far.flags & links.IFF_RUNNING))
 
     def remove(self, name: str) -> None:

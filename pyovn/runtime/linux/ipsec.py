@@ -14,9 +14,12 @@ from pyovn.runtime.linux.netlink import DUMP, Netlink, Watch, attributes
 IN, OUT = 0, 1
 """The policy directions XFRM_POLICY_IN and XFRM_POLICY_OUT."""
 
-_GET_POLICY, _GET_DEFAULT = 0x15, 0x28
-_EXPIRY_GROUP, _POLICY_GROUP = 0x2, 0x8
-_TEMPLATES, _INTERFACE_ID = 5, 31
+_GET_POLICY = 0x15
+_GET_DEFAULT = 0x28
+_EXPIRY_GROUP = 0x2
+_POLICY_GROUP = 0x8
+_TEMPLATES = 5
+_INTERFACE_ID = 31
 _BLOCK = 1
 _POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
 """struct xfrm_userpolicy_info: the selector, lifetimes, direction and action."""

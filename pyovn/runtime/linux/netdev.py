@@ -17,17 +17,28 @@ from pyovn.core.coverage import counter
 from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
 
-LINKS_READ, MACS_SET = counter("netdev_get_ifindex", "netdev_get_hwaddr"), counter("netdev_set_hwaddr")
+LINKS_READ = counter("netdev_get_ifindex", "netdev_get_hwaddr")
+MACS_SET = counter("netdev_set_hwaddr")
 
-_SIOCGIFFLAGS, _SIOCSIFFLAGS = 0x8913, 0x8914
-_SIOCGIFMTU, _SIOCSIFMTU = 0x8921, 0x8922
-_SIOCSIFHWADDR, _SIOCGIFHWADDR = 0x8924, 0x8927
-_SIOCGIFINDEX, _SIOCSIFTXQLEN, _SIOCETHTOOL = 0x8933, 0x8943, 0x8946
-_ETHTOOL_GFLAGS, _ETHTOOL_SFLAGS, _ETH_FLAG_LRO = 0x25, 0x26, 1 << 15
-ARPHRD_ETHER, ARPHRD_NONE = 1, 0xFFFE
+_SIOCGIFFLAGS = 0x8913
+_SIOCSIFFLAGS = 0x8914
+_SIOCGIFMTU = 0x8921
+_SIOCSIFMTU = 0x8922
+_SIOCSIFHWADDR = 0x8924
+_SIOCGIFHWADDR = 0x8927
+_SIOCGIFINDEX = 0x8933
+_SIOCSIFTXQLEN = 0x8943
+_SIOCETHTOOL = 0x8946
+_ETHTOOL_GFLAGS = 0x25
+_ETHTOOL_SFLAGS = 0x26
+_ETH_FLAG_LRO = 1 << 15
+ARPHRD_ETHER = 1
+ARPHRD_NONE = 0xFFFE
 _TX_DROPPED = struct.Struct("=56xQ")
-_SO_MEMINFO, _SOCKET_DROPS = 55, struct.Struct("=32xI")
-_SIOCGSTAMP, _TIMEVAL = 0x8906, struct.Struct("@ll")
+_SO_MEMINFO = 55
+_SOCKET_DROPS = struct.Struct("=32xI")
+_SIOCGSTAMP = 0x8906
+_TIMEVAL = struct.Struct("@ll")
 
 
 class NetdevError(Exception):

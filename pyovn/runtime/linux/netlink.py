@@ -14,19 +14,29 @@ from collections.abc import Iterator
 
 from pyovn.core.coverage import counter
 
-SENT, RECEIVED = counter("netlink_sent"), counter("netlink_received")
-OVERFLOWS, NOTIFICATIONS = counter("netlink_overflow"), counter("nln_changed")
+SENT = counter("netlink_sent")
+RECEIVED = counter("netlink_received")
+OVERFLOWS = counter("netlink_overflow")
+NOTIFICATIONS = counter("nln_changed")
 
 REQUEST, ACK, ECHO, REPLACE, EXCLUSIVE, CREATE, DUMP = 0x1, 0x4, 0x8, 0x100, 0x200, 0x400, 0x300
 """Flags of a request."""
-LINKS, NEIGHBORS, IPV4_ADDRESSES, IPV4_ROUTES, IPV4_RULES, IPV6_ADDRESSES, IPV6_ROUTES = 0x1, 0x4, 0x10, 0x40, 0x80, 0x100, 0x400
+LINKS = 0x1
+NEIGHBORS = 0x4
+IPV4_ADDRESSES = 0x10
+IPV4_ROUTES = 0x40
+IPV4_RULES = 0x80
+IPV6_ADDRESSES = 0x100
+IPV6_ROUTES = 0x400
 TRAFFIC_CONTROL, IPV6_RULES, NEXTHOPS = 0x8, 0x40000, 0x80000000
 """Multicast groups for `Watch`."""
 
 ERROR, DONE = 2, 3
 """The types of the messages that end a reply."""
-SOL_NETLINK, _GET_STRICT_CHK = 270, 12
-_HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
+SOL_NETLINK = 270
+_GET_STRICT_CHK = 12
+_HEADER = struct.Struct("=IHHII")
+_ATTRIBUTE = struct.Struct("=HH")
 _NESTED = 0x3FFF
 """A mask for an attribute's type without its flags."""
 _MAX_REPLY = 1 << 18

@@ -22,10 +22,17 @@ from pyovn.runtime.linux.netlink import (
 )
 from pyovn.runtime.linux.path_mtu import PathMtuWatch
 
-_GET_ROUTE, _ROUTE = 26, struct.Struct("=BBBBBBBBI")
-_DESTINATION, _SOURCE, _DEVICE, _PREFERRED_SOURCE, _METRICS = 1, 2, 4, 7, 8
+_GET_ROUTE = 26
+_ROUTE = struct.Struct("=BBBBBBBBI")
+_DESTINATION = 1
+_SOURCE = 2
+_DEVICE = 4
+_PREFERRED_SOURCE = 7
+_METRICS = 8
 _ROUTE_MTU = 2
-_IPV4, _IPV6, _UNICAST = 2, 10, 1
+_IPV4 = 2
+_IPV6 = 10
+_UNICAST = 1
 _NUMBER = struct.Struct("=I")
 
 
@@ -61,7 +68,8 @@ class Routes:
 
     def changed(self) -> bool:
         """Whether any cached route has changed; the routes are looked up again."""
-        is_news, narrowed = self._watch.changed(), self._paths.narrowed()
+        is_news = self._watch.changed()
+        narrowed = self._paths.narrowed()
         return self._differ([key for key in self._known if is_news or key[0] in narrowed])
 
     def widened(self) -> bool:

@@ -12,9 +12,16 @@ FILTER, REUSEPORT_SELECTOR = 26, 51
 """The socket options SO_ATTACH_FILTER and SO_ATTACH_REUSEPORT_CBPF."""
 LOAD_WORD, LOAD_HALF, LOAD_BYTE, INDEXED = 0x20, 0x28, 0x30, 0x20
 """Adding INDEXED to a load adds the index register to its offset. A load beyond the packet returns 0."""
-SET_INDEX, INDEX_FROM_IP_HEADER, TO_INDEX = 0x01, 0xB1, 0x07
-MULTIPLY, AND, SHIFT_RIGHT, ADD_INDEX = 0x24, 0x54, 0x74, 0x0C
-IF_EQUAL, RETURN, RETURN_RESULT = 0x15, 0x06, 0x16
+SET_INDEX = 0x01
+INDEX_FROM_IP_HEADER = 0xB1
+TO_INDEX = 0x07
+MULTIPLY = 0x24
+AND = 0x54
+SHIFT_RIGHT = 0x74
+ADD_INDEX = 0x0C
+IF_EQUAL = 0x15
+RETURN = 0x06
+RETURN_RESULT = 0x16
 
 Program: TypeAlias = Sequence[tuple[int, int, int, int]]
 """A classic BPF program: instructions as (opcode, jump if true, jump if false, constant)."""

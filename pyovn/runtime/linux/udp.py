@@ -29,12 +29,30 @@ SENDERS = 32
 paths (RFC 8926, 3.3).
 """
 
-_IP, _IPV6, _UDP = socket.IPPROTO_IP, socket.IPPROTO_IPV6, socket.IPPROTO_UDP
-_IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_MTU = 1, 2, 8, 10, 12, 13, 14
-_IPV6_MTU_DISCOVER, _IPV6_MTU, _IPV6_V6ONLY, _IPV6_RECVPKTINFO, _IPV6_PKTINFO = 23, 24, 26, 49, 50
-_IPV6_RECVHOPLIMIT, _IPV6_HOPLIMIT, _IPV6_RECVTCLASS, _IPV6_TCLASS = 51, 52, 66, 67
-_MAY_FRAGMENT, _MAY_NOT = 0, 2
-_NO_CHECK6_RX, _SEGMENT, _GRO = 102, 103, 104
+_IP = socket.IPPROTO_IP
+_IPV6 = socket.IPPROTO_IPV6
+_UDP = socket.IPPROTO_UDP
+_IP_TOS = 1
+_IP_TTL = 2
+_IP_PKTINFO = 8
+_IP_MTU_DISCOVER = 10
+_IP_RECVTTL = 12
+_IP_RECVTOS = 13
+_IP_MTU = 14
+_IPV6_MTU_DISCOVER = 23
+_IPV6_MTU = 24
+_IPV6_V6ONLY = 26
+_IPV6_RECVPKTINFO = 49
+_IPV6_PKTINFO = 50
+_IPV6_RECVHOPLIMIT = 51
+_IPV6_HOPLIMIT = 52
+_IPV6_RECVTCLASS = 66
+_IPV6_TCLASS = 67
+_MAY_FRAGMENT = 0
+_MAY_NOT = 2
+_NO_CHECK6_RX = 102
+_SEGMENT = 103
+_GRO = 104
 
 Ancillary: TypeAlias = tuple[tuple[int, int, bytes], ...]
 """Control messages: level, type, data."""
@@ -140,12 +158,11 @@ class UdpPort:
         """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
         `flow` have the same source port, which keeps their order."""
         if options.priority:
-            sender, ancillary = self._queue(options), _control_messages(self._version, options.source, None, options.ttl)
+            sender = self._queue(options)
+            ancillary = _control_messages(self._version, options.source, None, options.ttl)
         else:
-            sender, ancillary = (
-                self._sender(flow % SENDERS, options.may_fragment),
-                _control_messages(self._version, options.source, options.tos, options.ttl),
-            )
+            sender = self._sender(flow % SENDERS, options.may_fragment)
+            ancillary = _control_messages(self._version, options.source, options.tos, options.ttl)
         try:
             if size and size < len(payload):
                 sender.sendmsg((payload,), (*ancillary, (_UDP, _SEGMENT, struct.pack("H", size))), options.flags, to)
@@ -264,13 +281,19 @@ def _control_messages(version: int, source: str, tos: int | None, ttl: int) -> A
 @lru_cache(maxsize=4096)
 def _parse_control_messages(ancillary: Ancillary) -> tuple[str, int, int, int, int]:
     """Parse control messages: destination address, type of service, TTL, segment size, and device."""
-    destination, tos, ttl, size, device = "", 0, 0, 0, 0
+    destination = ""
+    tos = 0
+    ttl = 0
+    size = 0
+    device = 0
     for level, kind, data in ancillary:
         match level, kind:
             case (0, 8):
-                destination, (device,) = socket.inet_ntoa(data[8:12]), struct.unpack_from("i", data)
+                destination = socket.inet_ntoa(data[8:12])
+                (device,) = struct.unpack_from("i", data)
             case (41, 50):
-                destination, (device,) = socket.inet_ntop(socket.AF_INET6, data[:16]), struct.unpack_from("i", data, 16)
+                destination = socket.inet_ntop(socket.AF_INET6, data[:16])
+                (device,) = struct.unpack_from("i", data, 16)
             case (0, 1):
                 tos = data[0]
             case (41, 67):

@@ -63,7 +63,8 @@ class ChildChannel:
         if not data or flags & socket.MSG_CTRUNC:
             raise ConnectionError("a descriptor was lost" if data else "the connection was closed")
         self._unread += data
-        messages, at = [], 0
+        messages = []
+        at = 0
         while at + _LENGTH.size <= len(self._unread):
             end = at + _LENGTH.size + _LENGTH.unpack_from(self._unread, at)[0]
             if end > len(self._unread):

@@ -26,7 +26,8 @@ class Forked:
 
     def __init__(self, loop: Loop, title: str, work: Callable[[], str]) -> None:
         self.later = Later()
-        self._loop, self._output = loop, bytearray()
+        self._loop = loop
+        self._output = bytearray()
         self._pipe, writing = os.pipe()
         try:
             self._pid = os.fork()

@@ -6,7 +6,8 @@ import fcntl
 import posix  # `ovs-appctl` reads pid files, and importing `os` would add an eighth to its run time.
 import struct
 
-_FLOCK, _SEEK_SET = "hhqqi", 0
+_FLOCK = "hhqqi"
+_SEEK_SET = 0
 
 
 class DaemonError(Exception):

@@ -14,8 +14,12 @@ from collections.abc import Iterable
 from pyovn.runtime.libc import libc
 from pyovn.runtime.process.pidfile import DaemonError
 
-CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN = 10, 12, 13, 21
-PR_SET_PDEATHSIG, PR_SET_KEEPCAPS = 1, 8
+CAP_NET_BIND_SERVICE = 10
+CAP_NET_ADMIN = 12
+CAP_NET_RAW = 13
+CAP_SYS_ADMIN = 21
+PR_SET_PDEATHSIG = 1
+PR_SET_KEEPCAPS = 8
 LINUX_CAPABILITY_VERSION_3 = 0x20080522
 
 MAX_OPEN_FILES = 1 << 20
@@ -41,7 +45,8 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
 
     uid, gid = ids_of(user)
     # The data are the effective, permitted and inheritable sets of capabilities 0 to 31, and then of 32 to 63 (capget(2)).
-    header, data = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0)), ctypes.create_string_buffer(24)
+    header = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0))
+    data = ctypes.create_string_buffer(24)
     try:
         call("capget", header, data)
         kept = struct.unpack_from("=I", data.raw, 4)[0] & sum(1 << number for number in set(capabilities))

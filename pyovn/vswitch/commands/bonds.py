@@ -27,7 +27,8 @@ def show_bonds(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _details(bond: Bond) -> Iterator[str]:
-    config, active = bond.config, bond.active
+    config = bond.config
+    active = bond.active
     yield f"---- {config.name} ----"
     yield f"bond_mode: {config.mode.value}"
     yield f"bond may use recirculation: {'yes' if bond.spreads is Mode.BALANCE_TCP else 'no'}, Recirc-ID : -1"

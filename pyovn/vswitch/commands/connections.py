@@ -35,7 +35,8 @@ def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
 def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`: print the tracked connections."""
     zone = _zone(_without_datapath(switch, words))
-    more, counted = "-m" in words or "--more" in words, "-s" in words or "--statistics" in words
+    more = "-m" in words or "--more" in words
+    counted = "-s" in words or "--statistics" in words
     return ("".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some) for some in _slices(switch, zone, now))
 
 
@@ -60,7 +61,8 @@ def _zone(words: Sequence[str]) -> int | None:
 
 
 def _connection(connection: Connection, *, more: bool, counted: bool) -> str:
-    key, states = connection.original, connection.tcp_states
+    key = connection.original
+    states = connection.tcp_states
     parts = [_PROTOCOLS.get(key.protocol, str(key.protocol)), f"orig=({_tuple(key)})", f"reply=({_tuple(connection.reply)})"]
     parts += [f"zone={key.zone}"] if key.zone else []
     parts += ["status=" + "|".join(str(each.name) for each in connection.status)] if more else []
@@ -94,7 +96,8 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[
 def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`: print the number of connections of each protocol."""
     zone = _zone(_without_datapath(switch, words))
-    counts, phases = Counter[str](), Counter[str]()
+    counts = Counter[str]()
+    phases = Counter[str]()
     for some in _slices(switch, zone, now):
         counts.update(_PROTOCOLS.get(each.original.protocol, "other").upper() for each in some)
         phases.update(each.tcp_states[0] for each in some if each.tcp_states)
@@ -176,7 +179,8 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
     limits: dict[int | None, int] = {}
     for word in _without_datapath(switch, words):
         parts = dict(part.partition("=")[::2] for part in word.split(","))
-        zone, limit = parts.get("zone", ""), parts.get("default", parts.get("limit", ""))
+        zone = parts.get("zone", "")
+        limit = parts.get("default", parts.get("limit", ""))
         if not limit.isdecimal() or int(limit) >> 32 or ("default" not in parts and not _is_zone(zone)):
             raise CommandRefused(f"failed to parse zone limit {INVALID}")
         limits[None if "default" in parts else int(zone)] = int(limit)

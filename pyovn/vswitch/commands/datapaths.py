@@ -61,7 +61,8 @@ def _type(ofproto: Ofproto, port: BridgePort) -> str:
 
 def show_dpif(switch: Switch, words: list[str], now: float) -> str:
     """`dpif/show`: print each datapath with its hit and miss counts, bridges and ports."""
-    ofproto, lines = switch.ofproto, []
+    ofproto = switch.ofproto
+    lines = []
     refresh_if_cheap(ofproto, now)
     for name in datapaths(switch):
         lines.append(f"{name}: hit:{ofproto.hits} missed:{ofproto.misses}")
@@ -131,7 +132,8 @@ def list_bridges(switch: Switch, words: list[str], now: float) -> str:
 
 def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Generator[str, None, Counter[str]]:
     """Count the megaflows of each datapath, in steps."""
-    by_bridge, held = Counter[str](), Counter[str]()
+    by_bridge = Counter[str]()
+    held = Counter[str]()
     for each in in_effect(ofproto, now):
         if each is not None:
             by_bridge[each.point.state.bridge] += 1
@@ -143,7 +145,8 @@ def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Generator[str, None, 
 
 def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/show [-s] [DATAPATH]…`: print the datapath's counters and ports."""
-    ofproto, lines = switch.ofproto, []
+    ofproto = switch.ofproto
+    lines = []
     held = yield from megaflows_by_datapath(ofproto, now)
     ofproto.datapath.count_ports()
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
@@ -173,7 +176,8 @@ def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
 def change_number(switch: Switch, words: list[str], now: float) -> str:
     """`dpif-dummy/change-port-number DATAPATH PORT NUMBER`: give a port another datapath port number."""
     asked_datapath(switch, words)
-    dp_ports, number = switch.ofproto.dp_ports.numbers, whole_number(words[2])
+    dp_ports = switch.ofproto.dp_ports.numbers
+    number = whole_number(words[2])
     if words[1] not in dp_ports:
         raise CommandRefused("unknown port")
     if number <= 0 or number in dp_ports.values():

@@ -45,7 +45,8 @@ def set_feature(switch: Switch, words: list[str], now: float) -> str:
     names = rest[1:2] or list(FEATURES)
     if names[0] not in FEATURES:
         raise CommandRefused("Unexpected support field")
-    values, underlay = {name: str(value).lower() for name, (_, value) in _features(switch).items()}, switch.ofproto.underlay
+    values = {name: str(value).lower() for name, (_, value) in _features(switch).items()}
+    underlay = switch.ofproto.underlay
     if len(rest) < 3:
         return "".join(f"{name} ({FEATURES[name][0]}) : [run time]:{values[name]}, [boot time]:{values[name]}\n" for name in names)
     if names[0] == "tnl_push_pop" and underlay is not None and rest[2] in ("true", "false"):

@@ -28,12 +28,14 @@ from pyovn.vswitch.tables.flow_mods import select
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.megaflows import match_text, megaflow_text, ufid
 
-FLUSHED, FETCHED = counter("dpif_flow_flush"), counter("dpif_flow_get")
+FLUSHED = counter("dpif_flow_flush")
+FETCHED = counter("dpif_flow_get")
 
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`bridge/dump-flows BRIDGE`: print the OpenFlow flows of a bridge."""
-    bridge, rules = bridge_of(switch, words[-1], "Unknown bridge"), deque[Rule]()
+    bridge = bridge_of(switch, words[-1], "Unknown bridge")
+    rules = deque[Rule]()
     yield from _silently(refresh_in_steps(switch.ofproto, now))
     yield from _silently(switch.agent.run_alone(sort_rules(select(bridge, Match(), ALL_TABLES), rules)))
     yield "" if rules else "\n"
@@ -52,7 +54,8 @@ def _silently(steps: Steps) -> Iterator[str]:
 
 def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`: print the megaflows of a bridge."""
-    name, line = bridge_of(switch, words[-1]).name, _printer(switch, words, now, " ")
+    name = bridge_of(switch, words[-1]).name
+    line = _printer(switch, words, now, " ")
     yield from _silently(refresh_in_steps(switch.ofproto, now))
     for each in in_effect(switch.ofproto, now):
         yield line(each) if each is not None and each.point.state.bridge == name else ""
@@ -60,7 +63,8 @@ def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[
 
 def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`: print the megaflows."""
-    ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
+    ofproto = switch.ofproto
+    name = asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
     bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
     filters = []
     for key, _, value in (word.partition("=") for word in words if "=" in word):
@@ -70,7 +74,8 @@ def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
             bridges = bridges if set(value.split(",")) & _OWN_TYPES else set()
         elif key != "pmd":
             raise CommandRefused(f"Failed to parse {key} ({value}) (Invalid argument)")
-    heading, line = "" if name.startswith("system@") else "flow-dump from the main thread:\n", _printer(switch, words, now, ", ")
+    heading = "" if name.startswith("system@") else "flow-dump from the main thread:\n"
+    line = _printer(switch, words, now, ", ")
     yield from _silently(refresh_in_steps(ofproto, now))
     for each in in_effect(ofproto, now):
         if each is not None and each.point.state.bridge in bridges and all(passes(each) for passes in filters):

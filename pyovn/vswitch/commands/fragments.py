@@ -9,7 +9,8 @@ from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
 VERSIONS = {"v4": 4, "v6": 6}
-MIN_SIZE, MAX_FRAGMENTS = 400, 5000
+MIN_SIZE = 400
+MAX_FRAGMENTS = 5000
 MAX_SIZE = 0xFFFFFFFF
 """The highest minimum fragment size. Open vSwitch stores it in 32 bits."""
 

@@ -50,7 +50,8 @@ def _address(vlan: str, mac: str) -> tuple[int, int]:
 
 def add_address(switch: Switch, words: list[str], now: float) -> str:
     """`fdb/add BRIDGE PORT VLAN MAC`: add a static entry to the MAC learning table."""
-    bridge, key = bridge_of(switch, words[0]), _address(words[2], words[3])
+    bridge = bridge_of(switch, words[0])
+    key = _address(words[2], words[3])
     port = next((port for port in bridge.ports.values() if words[1] in (port.name, str(port.number))), None)
     if port is None:
         raise CommandRefused("no such port")
@@ -64,7 +65,8 @@ def add_address(switch: Switch, words: list[str], now: float) -> str:
 
 def remove_address(switch: Switch, words: list[str], now: float) -> str:
     """`fdb/del BRIDGE VLAN MAC`: delete a static entry from the MAC learning table."""
-    bridge, key = bridge_of(switch, words[0]), _address(words[1], words[2])
+    bridge = bridge_of(switch, words[0])
+    key = _address(words[1], words[2])
     found = bridge.macs.learned.get(key)
     if found is None or not found.is_static:
         raise CommandRefused("could not find static mac entry")

@@ -11,7 +11,8 @@ from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
 
-MAX_STANDBY_S, MAX_GATEWAYS = 3600, 1000
+MAX_STANDBY_S = 3600
+MAX_GATEWAYS = 1000
 
 
 def show_bfd(switch: Switch, words: list[str], now: float) -> str:

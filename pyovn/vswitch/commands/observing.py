@@ -23,7 +23,9 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     """`observe/read NAME`: print, as JSON, the packet events since the last call by the observer NAME. The first call starts the
     sampling.
     """
-    ofproto, observers, connections = switch.ofproto, switch.ofproto.observers, switch.ofproto.datapath.connections
+    ofproto = switch.ofproto
+    observers = switch.ofproto.observers
+    connections = switch.ofproto.datapath.connections
     is_first = words[0] not in observers.by_name
     if is_first and len(observers.by_name) >= MAX_OBSERVERS:
         raise CommandRefused(f"too many observers: ovs-vswitchd already has its maximum of {MAX_OBSERVERS}")

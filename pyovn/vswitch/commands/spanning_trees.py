@@ -33,7 +33,9 @@ def _details(protocol: str, name: str, tree: SpanningTree) -> Iterator[str]:
     yield f"  ---------- ---------- ---------- {'-' * width} -------"
     for member, port in sorted(tree.ports.items(), key=lambda item: item[1].settings.port_id & number_mask):
         if port.state is not State.DISABLED:
-            role, state, number = word_for(protocol, tree.role(member)), word_for(protocol, port.state), port.settings.port_id & number_mask
+            role = word_for(protocol, tree.role(member))
+            state = word_for(protocol, port.state)
+            number = port.settings.port_id & number_mask
             yield f"  {member:10.10} {role:10} {state:10} {port.settings.path_cost:<{width}} {port.settings.port_id - number >> 8}.{number}"
     yield ""
 

@@ -36,7 +36,8 @@ from pyovn.vswitch.tunnel.arrivals import accepts
 from pyovn.vswitch.tunnel.encap import Decapsulated, write_options
 from pyovn.vswitch.xlate.translate import translate
 
-MIN_FRAME, MAX_PAYLOAD = 14, 64000
+MIN_FRAME = 14
+MAX_PAYLOAD = 64000
 
 
 @dataclass(slots=True)
@@ -111,7 +112,8 @@ def trace_actions(switch: Switch, arguments: list[str], now: float) -> str:
 
 
 def _read(arguments: list[str]) -> Question:
-    request, words = Question(), iter(arguments)
+    request = Question()
+    words = iter(arguments)
     for word in words:
         if word.startswith("-"):
             _read_option(request, word, words)

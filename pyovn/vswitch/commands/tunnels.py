@@ -37,7 +37,9 @@ def _address(text: str, problem: str = "bad IP address") -> Address:
 
 def _marks(words: list[str]) -> tuple[int, Address | None, list[str]]:
     """Split the arguments into the values of `pkt_mark=` and `src=`, and the remaining arguments."""
-    mark, source, rest = 0, None, []
+    mark = 0
+    source = None
+    rest = []
     for word in words:
         name, _, value = word.partition("=")
         if name == "pkt_mark" and value.isdecimal():
@@ -154,7 +156,8 @@ def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/list-tunnels`: print the endpoints and key that each tunnel port matches."""
     lines = []
     for port in every_tunnel(switch.ofproto):
-        config, dp_port = port.tunnel, switch.ofproto.dp_ports.numbers[datapath_name(port)]
+        config = port.tunnel
+        dp_port = switch.ofproto.dp_ports.numbers[datapath_name(port)]
         assert config is not None
         ends = ("flow" if end is None else str(address_of(end, config.family if end else 6)) for end in (config.local, config.remote))
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)

@@ -42,7 +42,8 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
 
 
 def _config(state: BridgeState, row: db.Port) -> LacpConfig:
-    other, is_individual = row.other_config, len(row.interfaces) < 2
+    other = row.other_config
+    is_individual = len(row.interfaces) < 2
     system = mac_number(PortConfig.lacp_system_id(other)) or bridge_mac(state)
     priority = PortConfig.lacp_system_priority(other) or (0xFFFF if is_individual else 0xFFFE)
     is_fast = PortConfig.lacp_time(other).lower() == "fast"
@@ -51,7 +52,8 @@ def _config(state: BridgeState, row: db.Port) -> LacpConfig:
 
 def _link(row: db.Interface, port: BridgePort, key: int) -> LinkConfig:
     other = row.other_config
-    key, number = InterfaceConfig.lacp_aggregation_key(other) or key, InterfaceConfig.lacp_port_id(other) or port.number
+    key = InterfaceConfig.lacp_aggregation_key(other) or key
+    number = InterfaceConfig.lacp_port_id(other) or port.number
     return LinkConfig(key, number, InterfaceConfig.lacp_port_priority(other), port.is_operational)
 
 
@@ -67,17 +69,20 @@ def follow(applied: AppliedConfig) -> None:
     sessions = applied.ofproto.liveness.sessions
     sessions.changed_lacp.clear()
     for (bridge, name), session in sessions.lacp.items():
-        state, aggregator = applied.bridges[bridge], session.aggregator
+        state = applied.bridges[bridge]
+        aggregator = session.aggregator
         for member, link in aggregator.ports.items():
             _set(applied, state, state.ports[member], may_enable=aggregator.may_enable(member), is_current=link.is_current)
         bond = applied.ofproto.bonds.every.get(name)
         if bond is not None and bond.has_partner != aggregator.is_negotiated:
-            bond.has_partner, applied.ofproto.bonds.at = aggregator.is_negotiated, 0.0
+            bond.has_partner = aggregator.is_negotiated
+            applied.ofproto.bonds.at = 0.0
 
 
 def _set(applied: AppliedConfig, state: BridgeState, entry: PortState, *, may_enable: bool | None, is_current: bool | None) -> None:
     if entry.lacp_current is not is_current:
-        entry.lacp_current, applied.unreported[entry.wanted.name] = is_current, None
+        entry.lacp_current = is_current
+        applied.unreported[entry.wanted.name] = None
     if entry.port is not None and entry.port.lacp_enabled is not may_enable:
         if None not in (may_enable, entry.port.lacp_enabled):
             log.info("member %s: %s", entry.port.name, "may carry traffic" if may_enable else "carries no traffic")

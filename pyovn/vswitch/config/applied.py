@@ -166,7 +166,9 @@ class AppliedConfig:
 
 def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
     """Update the bridge's indexes after an interface was added, changed or removed."""
-    wanted, port, name = entry.wanted, entry.port, entry.wanted.name
+    wanted = entry.wanted
+    port = entry.port
+    name = entry.wanted.name
     is_missing = port is None and name in state.ports
     follows = wanted.kind is Kind.INTERNAL and not wanted.row.mtu_request
     _put(state.missing, name, entry if is_missing else None)
@@ -186,7 +188,9 @@ def note(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
 
 
 def _note_mac(state: BridgeState, entry: PortState) -> None:
-    wanted, port, name = entry.wanted, entry.port, entry.wanted.name
+    wanted = entry.wanted
+    port = entry.port
+    name = entry.wanted.name
     is_local = port is not None and port.number == of.LOCAL
     is_candidate = port and (wanted.owner.mac or (is_universal(port.mac) and not is_local))
     is_addressed = port and wanted.kind is Kind.INTERNAL and (is_local or wanted.mac or wanted.owner.fake_bridge)
@@ -198,12 +202,14 @@ def _note_mac(state: BridgeState, entry: PortState) -> None:
 def note_links(applied: AppliedConfig, state: BridgeState) -> None:
     """Schedule the reconfiguration of a bridge's LACP aggregators and spanning tree."""
     if state.with_lacp or state.aggregators or state.wanted.spanning_tree or state.tree:
-        state.has_new_links, applied.links_at = True, 0.0
+        state.has_new_links = True
+        applied.links_at = 0.0
 
 
 def is_in_tree(state: BridgeState, entry: PortState) -> bool:
     """Whether an interface takes part in a spanning tree. Bonds, internal ports and the outputs of mirrors do not."""
-    protocol, wanted = state.wanted.spanning_tree, entry.wanted
+    protocol = state.wanted.spanning_tree
+    wanted = entry.wanted
     if not protocol or wanted.bond or wanted.kind is Kind.INTERNAL or any(mirror.output == wanted.name for mirror in state.wanted.mirrors):
         return False
     return (PortConfig.rstp_enable if protocol == "RSTP" else PortConfig.stp_enable)(wanted.owner.other_config)

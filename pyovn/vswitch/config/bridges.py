@@ -37,12 +37,14 @@ from pyovn.vswitch.tables.transaction import Transaction
 
 log = logging.getLogger("bridge")
 
-RECONFIGURED, FLUSHED = counter("bridge_reconfigure"), counter("ofproto_flush")
+RECONFIGURED = counter("bridge_reconfigure")
+FLUSHED = counter("ofproto_flush")
 
 
 def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     """Apply `Open_vSwitch.other_config`."""
-    ofproto, vlan_limit = applied.ofproto, 1 if SwitchSettings.vlan_limit(config) == 1 else 2
+    ofproto = applied.ofproto
+    vlan_limit = 1 if SwitchSettings.vlan_limit(config) == 1 else 2
     ofproto.rounds.max_idle_s, ofproto.rounds.flow_limit = SwitchSettings.max_idle(config) / 1000, SwitchSettings.flow_limit(config)
     ofproto.rounds.is_max_idle_set = SwitchSettings.max_idle in config
     applied.agent.bundle_idle_s = SwitchSettings.bundle_idle_timeout(config) or SwitchSettings.bundle_idle_timeout.default
@@ -170,7 +172,9 @@ def _read_ports(
     applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], wanted_ports: dict[str, WantedPort]
 ) -> ConfigSteps:
     """Read a bridge's new and changed ports into `wanted_ports`. Close the ports that were removed or whose type has changed."""
-    state, members, before = applied.bridges[row.name], set[str](row.ports), list[str]()
+    state = applied.bridges[row.name]
+    members = set[str](row.ports)
+    before = list[str]()
     for uuid in sorted(members.symmetric_difference(state.names) | members & outdated):
         before += state.names.pop(uuid, ())
         if uuid in members:
@@ -185,7 +189,8 @@ def _read_ports(
     ]
     if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
         # Another `Port` row of the bridge may list the removed interface, so read all of the bridge's `Port` rows again.
-        applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
+        applied.outdated_ports = applied.outdated_ports | members
+        applied.is_outdated = True
     yield from _close_all(applied, state, gone)
 
 
@@ -233,13 +238,16 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
     if (wanted.secure, wanted.is_controlled) != (state.wanted.secure, state.wanted.is_controlled):
         bridge.secure = wanted.secure
         _default_flow(applied, bridge, wanted, now)
-    bridge.macs.idle_s, bridge.macs.limit = wanted.mac_idle_s, wanted.mac_limit
+    bridge.macs.idle_s = wanted.mac_idle_s
+    bridge.macs.limit = wanted.mac_limit
     if wanted.tables != state.wanted.tables or not state.is_offered:
         for number in wanted.tables.keys() | bridge.tables.keys():
             configure_table(applied.ofproto, bridge, number, wanted.tables.get(number, NO_SETTINGS), now)
     if wanted.row.protocols != state.wanted.row.protocols:
         reconnect_controllers(applied, state)
-    state.wanted, state.has_new_macs, bridge.datapath_type = wanted, True, wanted.row.datapath_type or "system"
+    state.wanted = wanted
+    state.has_new_macs = True
+    bridge.datapath_type = wanted.row.datapath_type or "system"
     _log_refusals(state)
     note_links(applied, state)
     applied.unreported[bridge.name] = None
@@ -282,7 +290,8 @@ def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: Wanted
 
 def _configure_snooping(applied: AppliedConfig, bridge: Bridge, row: db.Bridge) -> None:
     """Turn multicast snooping on or off. Other changes keep the learned groups."""
-    other, old = row.other_config, bridge.snooping
+    other = row.other_config
+    old = bridge.snooping
     idle_s = min(max(BridgeConfig.mcast_snooping_aging_time(other), 15), 3600)
     groups = min(max(BridgeConfig.mcast_snooping_table_size(other), 10), 1_000_000)
     config = SnoopingConfig(idle_s, groups, not BridgeConfig.mcast_snooping_disable_flood_unregistered(other))

@@ -15,8 +15,11 @@ from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sampling import ipfix, sflow
 
-IPFIX_PORT, SFLOW_PORT = 4739, 6343
-DEFAULT_SAMPLING, DEFAULT_POLLING_S, DEFAULT_HEADER = 400, 30, 128
+IPFIX_PORT = 4739
+SFLOW_PORT = 6343
+DEFAULT_SAMPLING = 400
+DEFAULT_POLLING_S = 30
+DEFAULT_HEADER = 128
 
 
 def target_of(text: str, default_port: int = IPFIX_PORT) -> tuple[str, int] | None:
@@ -34,7 +37,8 @@ def _targets(texts: Iterable[str], default_port: int) -> tuple[tuple[str, int], 
 
 def configure(ofproto: Ofproto, store: Store, now: float) -> None:
     """Create and remove IPFIX exporters and sFlow agents. Each sends its pending records before it is removed."""
-    exporters, agents = dict(_wanted_exporters(store)), dict(_wanted_agents(store))
+    exporters = dict(_wanted_exporters(store))
+    agents = dict(_wanted_agents(store))
     before = {key: each.settings for key, each in ofproto.exporters.items()}, {name: each.settings for name, each in ofproto.agents.items()}
     if (exporters, agents) == before:
         return
@@ -93,7 +97,8 @@ def _wanted_agents(store: Store) -> Iterator[tuple[str, sflow.Settings]]:
         if row is None or not (targets := _targets(row.targets, SFLOW_PORT)):
             continue
         sampling = _within(row.sampling, DEFAULT_SAMPLING, 0xFFFFFFFF)
-        polling_s, header = _within(row.polling, DEFAULT_POLLING_S, 0xFFFFFFFF), _within(row.header, DEFAULT_HEADER, sflow.MAX_HEADER)
+        polling_s = _within(row.polling, DEFAULT_POLLING_S, 0xFFFFFFFF)
+        header = _within(row.header, DEFAULT_HEADER, sflow.MAX_HEADER)
         yield bridge.name, sflow.Settings(targets, row.agent or "", sampling, polling_s, header)
 
 

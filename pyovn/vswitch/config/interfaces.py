@@ -96,7 +96,8 @@ def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
     """The name of an existing tunnel port that would receive the same packets as `wanted`, or an empty string."""
     if wanted.tunnel is None:
         return ""
-    ends, alike = wanted.tunnel.ends, (each.port for each in ofproto.tunnels.get(wanted.tunnel.remote or 0, ()))
+    ends = wanted.tunnel.ends
+    alike = (each.port for each in ofproto.tunnels.get(wanted.tunnel.remote or 0, ()))
     return next((port.name for port in alike if port.tunnel is not None and port.tunnel.ends == ends), "")
 
 
@@ -113,7 +114,8 @@ def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
     """Handle a device that failed to open or has disappeared: remove its OpenFlow port until the device is back."""
     for state, entry in applied.entries(interface):
         if entry.opening or entry.port is not None:
-            entry.opening, entry.refused = False, True
+            entry.opening = False
+            entry.refused = True
             entry.error = f"could not open network device {interface} ({reason})"
             _leave(applied, state, entry)
 
@@ -122,7 +124,8 @@ def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
     """Record the result of changing a device's MAC address or MTU. The port stays in its bridge even if there is an error."""
     for _, entry in applied.entries(interface):
         if entry.port is not None:
-            entry.error, applied.unreported[interface] = error, None
+            entry.error = error
+            applied.unreported[interface] = None
 
 
 def was_examined(applied: AppliedConfig, interface: str, examined: Examined) -> None:
@@ -140,7 +143,8 @@ def was_examined(applied: AppliedConfig, interface: str, examined: Examined) -> 
 def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
     """Record the result of configuring a device's queues."""
     for _, entry in applied.entries(interface):
-        entry.unshaped, applied.unreported[interface] = error, None
+        entry.unshaped = error
+        applied.unreported[interface] = None
 
 
 def changed(applied: AppliedConfig, interface: str, device: DeviceChanged, now: float) -> None:
@@ -165,7 +169,8 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged, now: 
 
 def _correct_device(entry: PortState, port: BridgePort, device: DeviceChanged) -> Iterator[SetDevice | ShapeDevice]:
     """Restore an MTU that was changed externally, and recompute the queues, which depend on the MTU and the link's speed."""
-    requested, qos = entry.wanted.row.mtu_request, entry.wanted.service.qos
+    requested = entry.wanted.row.mtu_request
+    qos = entry.wanted.service.qos
     if device.mtu != port.mtu and (limit := requested or (entry.mtu if device.mtu > entry.mtu else 0)) not in (0, device.mtu):
         yield SetDevice(port.name, mtu=limit, may_fail=True)
     if qos is not None and (device.mtu != port.mtu or (device.link_up and not port.up)):
@@ -181,7 +186,8 @@ def try_again(applied: AppliedConfig) -> None:
 
 
 def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float, device: DeviceOpened) -> None:
-    wanted, bridge = entry.wanted, state.bridge
+    wanted = entry.wanted
+    bridge = state.bridge
     number = _choose_number(state, wanted, entry.number)
     if number is None:
         entry.error = f"could not add network device {wanted.name} to ofproto (No space left on device)"
@@ -194,7 +200,8 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
     entry.number = number
     if not _add(applied, state, entry, port):
         return
-    entry.port, entry.error = port, ""
+    entry.port = port
+    entry.error = ""
     entry.mtu, entry.mac_change = 0, (0, wanted.mac)
     note(applied, state, entry)
     configure_bonds(applied, state)
@@ -254,7 +261,8 @@ def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Servic
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
     """Choose an OpenFlow port number: `ofport_request`, else the previous number if no other interface requests it, else a free one."""
-    taken, requested = state.bridge.ports, {*state.requested.values()}
+    taken = state.bridge.ports
+    requested = {*state.requested.values()}
     if wanted.name == state.bridge.name:
         return of.LOCAL
     before = before or wanted.row.ofport or 0
@@ -279,7 +287,8 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
         return
     if (old.peer, old.tunnel) != (wanted.peer, wanted.tunnel):
         remove_port(applied.ofproto, state.bridge, port)
-        port.peer, port.tunnel = wanted.peer, wanted.tunnel
+        port.peer = wanted.peer
+        port.tunnel = wanted.tunnel
         if not _add(applied, state, entry, port):
             _leave(applied, state, entry)
             return
@@ -296,7 +305,8 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
         applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options))
     _serve(applied, state.bridge, port, old.service, wanted.service, now=now)
     if wanted.row.mtu_request != old.row.mtu_request:
-        entry.mtu, entry.error = 0, ""
+        entry.mtu = 0
+        entry.error = ""
         if wanted.kind.is_device and wanted.row.mtu_request:
             applied.ofproto.effects.append(SetDevice(wanted.name, mtu=wanted.row.mtu_request))
 

@@ -48,7 +48,8 @@ def recount(applied: AppliedConfig, now: float) -> None:
         applied.unreported |= dict.fromkeys(state.tree_members)
         for name, entry in state.ports.items():
             if entry.port is not None and entry.counted != (counted := (_counters_of(entry.port), entry.found.counters)):
-                entry.counted, applied.unreported[name] = counted, None
+                entry.counted = counted
+                applied.unreported[name] = None
 
 
 def report(applied: AppliedConfig, store: Store, *, counters: bool, is_in_force: bool) -> list[Operation]:

@@ -37,11 +37,13 @@ RSTP_COST_OF_1_KBPS, MAX_RSTP_COST = 20_000_000_000, 200_000_000
 
 def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     """Start, reconfigure or stop a bridge's spanning tree."""
-    bridge, protocol = state.bridge, state.wanted.spanning_tree
+    bridge = state.bridge
+    protocol = state.wanted.spanning_tree
     if not protocol and state.tree is None:
         return
     if protocol != bridge.spanning_tree:
-        state.tree, state.tree_members = None, {}
+        state.tree = None
+        state.tree_members = {}
     entries = {name: entry for name, entry in state.ports.items() if entry.port is not None and is_in_tree(state, entry)}
     if protocol:
         bridge.spanning_tree = protocol
@@ -49,7 +51,8 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     for name, entry in state.ports.items():
         if entry.port is not None and name not in state.tree_members:
             _set_state(applied, state, entry.port, State.DISABLED if name in entries else None)
-    bridge.spanning_tree, bridge.macs.idle_s = protocol, state.wanted.mac_idle_s
+    bridge.spanning_tree = protocol
+    bridge.macs.idle_s = state.wanted.mac_idle_s
 
 
 def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: float) -> None:
@@ -61,12 +64,14 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
     steady = {name: tree.ports[name].settings for name, each in kept.items() if each.link_resets == each.port.link_resets}
     if len(steady) < len(tree.ports):
         tree.configure(settings, steady, now)
-    state.tree_members, ports = {}, {}
+    state.tree_members = {}
+    ports = {}
     for name, number in _numbers(state, entries, kept).items():
         port = entries[name].port
         assert port is not None
         member = state.tree_members[name] = kept.get(name) or TreeMember(port, now, now)
-        member.number, member.link_resets = number, port.link_resets
+        member.number = number
+        member.link_resets = port.link_resets
         ports[name] = (_rstp_port if is_rapid else _stp_port)(entries[name], member)
     tree.configure(settings, ports, now)
 
@@ -114,13 +119,15 @@ def _times(max_age: float, hello_time: float, forward_delay: float) -> Times:
 
 
 def _stp_port(entry: PortState, member: TreeMember) -> PortSettings:
-    other, kbps = entry.wanted.owner.other_config, member.port.modes.current_speed_kbps or USUAL_KBPS
+    other = entry.wanted.owner.other_config
+    kbps = member.port.modes.current_speed_kbps or USUAL_KBPS
     cost = PortConfig.stp_path_cost(other) or next(cost for min_kbps, cost in STP_COSTS if kbps >= min_kbps)
     return PortSettings(PortConfig.stp_port_priority(other) << 8 | member.number, cost, member.port.is_operational)
 
 
 def _rstp_port(entry: PortState, member: TreeMember) -> PortSettings:
-    other, kbps = entry.wanted.owner.other_config, member.port.modes.current_speed_kbps or USUAL_KBPS
+    other = entry.wanted.owner.other_config
+    kbps = member.port.modes.current_speed_kbps or USUAL_KBPS
     return PortSettings(
         (PortConfig.rstp_port_priority(other) & 0xF0) << 8 | member.number,
         PortConfig.rstp_path_cost(other) or min(RSTP_COST_OF_1_KBPS // kbps, MAX_RSTP_COST),
@@ -162,7 +169,8 @@ def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tup
             member.changed_at = now
             _set_state(applied, state, member.port, port.state)
         if member.reported != (seen := (port.state, tree.role(name), port.port_priority, port.settings)):
-            member.reported, applied.unreported[name] = seen, None
+            member.reported = seen
+            applied.unreported[name] = None
     for effect in tree.take():
         if (by := state.tree_members.get(effect.port)) is None:
             continue

@@ -10,10 +10,12 @@ from pyovn.vswitch.spanning_tree.tree import SpanningTree, word_for
 
 def of_bridge(state: BridgeState) -> dict[str, Any]:
     """The values of `Bridge.status` and `Bridge.rstp_status`."""
-    tree, empty = state.tree, {"status": dict[str, str](), "rstp_status": {}}
+    tree = state.tree
+    empty = {"status": dict[str, str](), "rstp_status": {}}
     if tree is None:
         return empty
-    own, root = tree.settings.bridge_id, tree.root_priority
+    own = tree.settings.bridge_id
+    root = tree.root_priority
     if state.bridge.spanning_tree == "STP":
         status = {"stp_bridge_id": _stp_id(own), "stp_designated_root": _stp_id(root.root), "stp_root_path_cost": str(root.cost)}
         return empty | {"status": status}

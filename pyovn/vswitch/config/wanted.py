@@ -128,12 +128,15 @@ def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
 
 def wanted_interfaces(store: Store, bridge: Bridge, uuid: str) -> list[WantedPort]:
     """The configuration of each interface of a `Port` row."""
-    port, rows = store.rows(Port).get(Ref(uuid)), store.rows(Interface)
+    port = store.rows(Port).get(Ref(uuid))
+    rows = store.rows(Interface)
     return [] if port is None else [_port(store, rows[ref], port, bridge) for ref in port.interfaces if ref in rows]
 
 
 def _bridge(store: Store, row: Bridge) -> WantedBridge:
-    controllers, mirrors, tables = store.rows(Controller), store.rows(db.Mirror), store.rows(db.FlowTable)
+    controllers = store.rows(Controller)
+    mirrors = store.rows(db.Mirror)
+    tables = store.rows(db.FlowTable)
     other = row.other_config
     settings = {uuid: _table(tables[uuid]) for uuid in dict.fromkeys(row.flow_tables.values()) if uuid in tables}
     return WantedBridge(
@@ -162,7 +165,8 @@ def _table(row: db.FlowTable) -> TableSettings:
 
 def _mirror(store: Store, row: db.Mirror) -> Mirror | None:
     """Parse a `Mirror` row. Returns None if its filter is invalid, which includes a filter on the input port."""
-    ports, interfaces = store.rows(Port), store.rows(Interface)
+    ports = store.rows(Port)
+    interfaces = store.rows(Interface)
 
     def names(refs: Iterable[str]) -> frozenset[str]:
         found = (ports[Ref(ref)] for ref in refs if ref in ports)

@@ -59,14 +59,17 @@ a flood.
 VICTIM_TRIES = 64
 """The maximum number of a zone's connections that are examined to find one to evict."""
 
-FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
+FULL = counter("conntrack_full")
+ZONE_FULL = counter("conntrack_zone_full")
+NAT_EXHAUSTED = counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
 FIRST_EVICTION = "the conntrack table is nearly full, so connections that are not assured are evicted; dpctl/ct-set-maxconns enlarges it"
 
 PLAIN = None, Nat(""), Nat("src")
 """The NAT settings that translate a new connection only if its tuple clashes with another. OVN's ACLs commit with `Nat("src")`."""
 
-_Conversation, _Side = as_dataclass(Conversation), as_dataclass(Side)
+_Conversation = as_dataclass(Conversation)
+_Side = as_dataclass(Side)
 _read_side = attrgetter(*(name for name, *_ in Side._fields_))
 _read_conversation = attrgetter(*(name for name, *_ in Conversation._fields_ if name != "sides"))
 
@@ -98,7 +101,9 @@ class CtEntry:
         """The key of the connection's first packet, before NAT."""
         self.reply = reply
         """The key of reply packets, as they arrive: the translated key, reversed."""
-        self.state, self.began, self.expires = state, began, expires
+        self.state = state
+        self.began = began
+        self.expires = expires
         self.replied = self.assured = self.is_spared = False
         self.mark = self.label = 0
         self.tcp: Conversation | None = None
@@ -198,7 +203,9 @@ def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: 
     if key.protocol == TCP:
         stage, limit, _, _ = _parts_of(tcp.begin(conversation := new_conversation(), segment))
     else:
-        stage, limit, conversation = _first_stage(key.protocol, key.dport if key.protocol not in WITH_PORTS else 0), 0, None
+        stage = _first_stage(key.protocol, key.dport if key.protocol not in WITH_PORTS else 0)
+        limit = 0
+        conversation = None
     seconds = tracker.policies.get(key.zone, TIMEOUTS)
     expires = now + (min(seconds[stage], seconds[limit]) if limit else seconds[stage])
     connection = CtEntry(key, answer, stage, now, expires)
@@ -214,7 +221,8 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
     """Create the twin of `first` in another zone, from the same first packet. Both zones must have the same timeouts."""
     second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires)
-    second.tcp, second.twin = first.tcp, first
+    second.tcp = first.tcp
+    second.twin = first
     return second
 
 
@@ -250,7 +258,8 @@ def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
 
 def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
     """The oldest connection of `zone` that may be evicted for `key`. Skipped connections move to the end of the queue."""
-    unassured, load = tracker.unassured.get(zone), _load_of(tracker, key)
+    unassured = tracker.unassured.get(zone)
+    load = _load_of(tracker, key)
     if unassured is None:
         return None
     for _ in range(min(len(unassured), VICTIM_TRIES)):
@@ -271,7 +280,8 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
         wire = nat.with_mapping(key, reversed_key(other.reply), want) if other.expires > now else None
         if wire is not None and find(tracker, answer := reversed_key(wire), now) is None:
             return answer
-    is_short, tries = now < tracker.short_search_until, 0
+    is_short = now < tracker.short_search_until
+    tries = 0
     for wire in (key,) if want is None or not want.kind else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
         if find(tracker, answer := reversed_key(wire), now) is None:
             return answer
@@ -350,7 +360,8 @@ def _assure(tracker: Conntrack, connection: CtEntry) -> None:
 
 def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
     """Advance the TCP state of a connection, and of its twin."""
-    conversation, twin = connection.tcp, connection.twin or connection
+    conversation = connection.tcp
+    twin = connection.twin or connection
     assert conversation is not None
     status = (REPLIED if connection.replied else 0) + (ASSURED if connection.assured else 0)
     outcome = tcp.advance(
@@ -375,7 +386,8 @@ def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segmen
     return outcome
 
 
-_SETTLED, _DEVIATES = REPLIED | ASSURED, REJECTS | REOPENS
+_SETTLED = REPLIED | ASSURED
+_DEVIATES = REJECTS | REOPENS
 
 
 @cache
@@ -412,7 +424,8 @@ def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], seg
 
 def write_marks(connection: CtEntry, how: Ct) -> None:
     """Apply the mark and label of a `ct(commit)` action to the connection."""
-    mark, label = connection.mark, connection.label
+    mark = connection.mark
+    label = connection.label
     if how.mark is not None:
         value, mask = how.mark
         connection.mark ^= (mark ^ value) & mask

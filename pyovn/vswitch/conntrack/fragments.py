@@ -35,7 +35,8 @@ MAX_DATAGRAM_BYTES = 0xFFFF
 
 KINDS = ("accepted", "completed", "expired", "too small", "overlapped", "purged")
 
-_read_ipv4, _read_ipv6 = Struct(">B3xHH").unpack_from, Struct(">2xHI").unpack_from
+_read_ipv4 = Struct(">B3xHH").unpack_from
+_read_ipv6 = Struct(">2xHI").unpack_from
 
 Datagram: TypeAlias = tuple[int, ...]
 """The key of a fragmented datagram: zone, identification, source, destination, and for IPv4 the protocol."""
@@ -110,7 +111,8 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
 
 def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
     """Store a fragment. Returns all fragments of the datagram if it is now complete, else an empty list. Invalid fragments are dropped."""
-    size, version = part.end - part.start, part.version
+    size = part.end - part.start
+    version = part.version
     if version == 6 and (size <= 0 or part.end > MAX_DATAGRAM_BYTES):
         return []
     if not part.is_last and part.length < fragments.min_size[version]:
@@ -158,11 +160,14 @@ def _contradicts_end(gathering: Gathering, part: Part) -> bool:
 
 def _read_fragment(packet: Packet, zone: int) -> tuple[Datagram, Part]:
     """The datagram of a fragment, and the fragment's range in it."""
-    flow, (frame, layers) = packet.flow, packet.as_written
+    flow = packet.flow
+    frame, layers = packet.as_written
     l3, _, end = layers
     if flow[slot.ETH_TYPE] == ETH_IPV4:
         first_byte, identification, word = _read_ipv4(frame, l3)
-        start, more, size = (word & 0x1FFF) * 8, word & 0x2000, end - l3 - (first_byte & 0xF) * 4
+        start = (word & 0x1FFF) * 8
+        more = word & 0x2000
+        size = end - l3 - (first_byte & 0xF) * 4
         part = Part(start, start + (size & ~7 if more else size), not more, packet, 4, end - l3)
         return (zone, identification, flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO]), part
     header = fragment_header(frame, layers)
@@ -183,7 +188,8 @@ def expire(fragments: Fragments, now: float) -> float:
 
 
 def _drop(fragments: Fragments, datagram: Datagram, why: str) -> None:
-    parts, zone = fragments.gatherings.pop(datagram).parts, datagram[0]
+    parts = fragments.gatherings.pop(datagram).parts
+    zone = datagram[0]
     if parts:
         fragments.seen[parts[0].version, why] += len(parts)
     fragments.counts[zone] = fragments.counts.get(zone, 0) - len(parts)

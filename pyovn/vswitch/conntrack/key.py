@@ -42,17 +42,23 @@ make_key = maker(Key)
 def key_of(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Key | None:
     """The key of a packet; None if it cannot be tracked: not IP, truncated, a later fragment, or an ICMP message that is neither request
     nor reply."""
-    eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
+    eth_type = flow[slot.ETH_TYPE]
+    protocol = flow[slot.NW_PROTO]
     if layers.l4 < 0 or flow[slot.NW_FRAG] & slot.FRAG_LATER:
         return None
     if eth_type == ETH_IPV4:
-        family, src, dst = 4, flow[slot.NW_SRC], flow[slot.NW_DST]
+        family = 4
+        src = flow[slot.NW_SRC]
+        dst = flow[slot.NW_DST]
     elif eth_type == ETH_IPV6:
-        family, src, dst = 6, flow[slot.IPV6_SRC], flow[slot.IPV6_DST]
+        family = 6
+        src = flow[slot.IPV6_SRC]
+        dst = flow[slot.IPV6_DST]
     else:
         return None
     if protocol in WITH_PORTS:
-        sport, dport = flow[slot.TP_SRC], flow[slot.TP_DST]
+        sport = flow[slot.TP_SRC]
+        dport = flow[slot.TP_DST]
         return make_key((zone, family, protocol, src, dst, sport, dport)) if layers.end - layers.l4 >= WITH_PORTS[protocol] else None
     if protocol not in _ECHO:
         return Key(zone, family, protocol, src, dst, 0, 0)
@@ -103,12 +109,14 @@ def _make_whole(quote: bytearray, eth_type: int) -> bytes | None:
         if len(quote) < 28 or len(quote) < (quote[0] & 0xF) * 4 + 8:
             return None
         total = int.from_bytes(quote[2:4], "big")
-        header, protocol = (quote[0] & 0xF) * 4, quote[9]
+        header = (quote[0] & 0xF) * 4
+        protocol = quote[9]
     else:
         if len(quote) < 48:
             return None
         total = int.from_bytes(quote[4:6], "big") + 40
-        header, protocol = 40, quote[6]
+        header = 40
+        protocol = quote[6]
     quote += bytes(max(0, total - len(quote), header + 20 - len(quote)))
     if protocol == TCP and quote[header + 12] >> 4 < 5:
         # Set a valid TCP data offset, so that the parser accepts a truncated header. Only the ports are needed.

@@ -65,7 +65,8 @@ def _addresses(key: Key, want: Nat) -> Iterator[int]:
 
 def _ports(key: Key, own: int, want: Nat) -> Iterator[int]:
     """The ports of the NAT range, in order of preference. The original port comes first if it is in the range, unless `random` is set."""
-    first, last = want.first_port, max(want.first_port, want.last_port)
+    first = want.first_port
+    last = max(want.first_port, want.last_port)
     if first < last and not want.random:
         if first <= own <= last:
             yield own
@@ -86,7 +87,8 @@ def _source_ports(key: Key) -> Iterator[int]:
 
 def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
     """Every number from `first` to `last`, with a start and step derived from `seed`, to avoid long runs of used numbers."""
-    size, hashed = last - first + 1, crc32(seed)
+    size = last - first + 1
+    hashed = crc32(seed)
     step = next(step for step in count(hashed >> 16) if gcd(step, size) == 1)
     for number in range(size):
         yield first + (hashed + number * step) % size
@@ -95,11 +97,14 @@ def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
 def rewrite_flow(flow: PacketFields, old: Key, new: Key) -> None:
     """Replace the addresses and ports of `old` by those of `new`."""
     if flow[slot.ETH_TYPE] == ETH_IPV4:
-        flow[slot.NW_SRC], flow[slot.NW_DST] = new.src, new.dst
+        flow[slot.NW_SRC] = new.src
+        flow[slot.NW_DST] = new.dst
     else:
-        flow[slot.IPV6_SRC], flow[slot.IPV6_DST] = new.src, new.dst
+        flow[slot.IPV6_SRC] = new.src
+        flow[slot.IPV6_DST] = new.dst
     if old.protocol in WITH_PORTS:
-        flow[slot.TP_SRC], flow[slot.TP_DST] = new.sport, new.dport
+        flow[slot.TP_SRC] = new.sport
+        flow[slot.TP_DST] = new.dport
 
 
 def rewrite_identifier(frame: bytes, layers: Layers, identifier: int) -> bytes:

@@ -51,7 +51,8 @@ def tcp_layout(l3: int, is_ipv4: bool) -> TcpLayout:
 def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
     """The next stage, the kind and the header size of each usual segment in `stage`, keyed by its data offset and flags."""
     found = {}
-    segment, conversation = new_segment(), new_conversation()
+    segment = new_segment()
+    conversation = new_conversation()
     for flags in range(256) if _ESTABLISHED <= stage <= Stage.TCP_LAST_ACK else ():
         kind = segment.kind = kind_of(flags)
         if flags & ACK and kind in (ACK, FIN):
@@ -67,7 +68,8 @@ _TRANSITIONS: Final = [_transitions(stage) for stage in range(max(Stage) + 1)]
 def advance_usual(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], layout: TcpLayout, frame: bytes, now: float) -> bool:
     """Like `advance_all` for a usual segment that passes one connection, or two twins. Otherwise change nothing and return False."""
     connection, is_reply, _ = passes[0]
-    twin, conversation = connection.twin, connection.tcp
+    twin = connection.twin
+    conversation = connection.tcp
     if twin is None:
         if len(passes) != 1:
             return False
@@ -124,20 +126,25 @@ def _advance_conversation(conversation: Conversation, before: int, is_reply: boo
     elif end == conversation.last_end and sequence == conversation.last_sequence and acknowledgment == conversation.last_acknowledgment:
         return INVALID
     else:
-        conversation.last_sequence, conversation.last_end = sequence, end
-        conversation.last_acknowledgment, conversation.last_window = acknowledgment, window
+        conversation.last_sequence = sequence
+        conversation.last_end = end
+        conversation.last_acknowledgment = acknowledgment
+        conversation.last_window = window
         conversation.repeats = 0
-    conversation.last_kind, conversation.last_direction = kind, direction
+    conversation.last_kind = kind
+    conversation.last_direction = direction
 
     if length:
-        sender.end, sender.is_waiting = end, True
+        sender.end = end
+        sender.is_waiting = True
     if is_all_acknowledged:
         receiver.is_waiting = False
     window <<= sender.options & SCALE
     if window > sender.window:
         sender.window = window
     if not sender.has_acknowledged or (acknowledgment != sender.acknowledged and sender.acknowledged - acknowledgment & _BEFORE):
-        sender.acknowledged, sender.has_acknowledged = acknowledgment, True
+        sender.acknowledged = acknowledgment
+        sender.has_acknowledged = True
     limit = acknowledgment + window
     if limit != receiver.limit and not limit - receiver.limit & _BEFORE:
         receiver.limit = limit & NUMBERS

@@ -10,7 +10,8 @@ from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.ebpf.program import stages, tcp
 
 MAP_NAME = "ovs_connections"
-RECORD, _ENDS = Struct("=HBB36s36sI16s"), Struct("=16s16sHH")
+RECORD = Struct("=HBB36s36sI16s")
+_ENDS = Struct("=16s16sHH")
 
 
 def read_record(record: bytes, now: float) -> CtEntry:
@@ -19,11 +20,14 @@ def read_record(record: bytes, now: float) -> CtEntry:
     key, answer = (_read_ends(zone, family, protocol, part) for part in ends)
     first = stages.first_stage(protocol, stages.ACK, key.dport)
     stage = stages.next_datagram_stage(first, True, True, True)
-    is_assured, conversation = protocol == TCP or stages.is_lasting(stage), new_conversation() if protocol == TCP else None
+    is_assured = protocol == TCP or stages.is_lasting(stage)
+    conversation = new_conversation() if protocol == TCP else None
     if conversation is not None:
         tcp.take_over(conversation)
     connection = CtEntry(key, answer, stage, now, now + TIMEOUTS[stage])
-    connection.replied, connection.assured, connection.tcp = True, bool(is_assured), conversation
+    connection.replied = True
+    connection.assured = bool(is_assured)
+    connection.tcp = conversation
     connection.mark, connection.label = mark, int.from_bytes(label)
     return connection
 

@@ -120,13 +120,15 @@ def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bo
 
 def repeat(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], segment: Segment, *, now: float) -> None:
     """Commit the connections in `how.made` for these ports. The caller has already advanced the existing connections."""
-    reverse, first = ports[::-1], None
+    reverse = ports[::-1]
+    first = None
     for hosts, answer, mark, label in how.made:
         if first is not None and first.tcp is not None and len(how.made) == 2 and not tracker.policies:
             connection = new_twin(first, make_key(hosts + ports), make_key(answer + reverse))
         else:
             connection = first = new_entry(tracker, make_key(hosts + ports), make_key(answer + reverse), segment, now)
-        connection.mark, connection.label = mark, label
+        connection.mark = mark
+        connection.label = label
         add(tracker, connection, now)
 
 

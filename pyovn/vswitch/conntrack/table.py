@@ -59,7 +59,8 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
 
     Raises `CommitError` if the packet must be dropped.
     """
-    flow, visits = packet.flow, visits or Visits()
+    flow = packet.flow
+    visits = visits or Visits()
     earlier = flow[slot.CT_STATE] if flow[slot.CT_ZONE] == how.zone and not flow[slot.CT_STATE] & INVALID else 0
     if earlier & (SNAT | DNAT):
         if _stays_translated(tracker, packet, how, now, visits):
@@ -76,7 +77,8 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
         return
     connection = _find_again(tracker, key, now) if earlier else None
     if connection is None or not _has_ct_state(flow, connection, is_reply=key != connection.original):
-        connection, earlier = find(tracker, key, now), 0
+        connection = find(tracker, key, now)
+        earlier = 0
     if connection is not None:
         is_reply = key != connection.original
         if is_reply and how.force and how.commit:
@@ -160,7 +162,8 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
 
 def _set_invalid(flow: PacketFields, zone: int) -> None:
     forget(flow)
-    flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, zone
+    flow[slot.CT_STATE] = TRACKED | INVALID
+    flow[slot.CT_ZONE] = zone
 
 
 def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
@@ -250,8 +253,10 @@ def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
 
 def _nat_bits(connection: CtEntry, *, reply: bool) -> int:
     """The ct_state bits for translated source or destination addresses."""
-    key, wire = connection.original, reversed_key(connection.reply)
-    source, destination = (key.src, key.sport) != (wire.src, wire.sport), (key.dst, key.dport) != (wire.dst, wire.dport)
+    key = connection.original
+    wire = reversed_key(connection.reply)
+    source = (key.src, key.sport) != (wire.src, wire.sport)
+    destination = (key.dst, key.dport) != (wire.dst, wire.dport)
     return DNAT * source | SNAT * destination if reply else SNAT * source | DNAT * destination
 
 
@@ -260,5 +265,6 @@ def forget(flow: PacketFields) -> None:
     flow[_CT_SLOTS] = _UNTRACKED
 
 
-_CT_SLOTS, _ORIGINAL_SLOTS = slice(slot.CT_STATE, slot.CT_TP_DST + 1), slice(slot.CT_NW_PROTO, slot.CT_TP_DST + 1)
+_CT_SLOTS = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
+_ORIGINAL_SLOTS = slice(slot.CT_NW_PROTO, slot.CT_TP_DST + 1)
 _UNTRACKED = [0] * (slot.CT_TP_DST + 1 - slot.CT_STATE)

@@ -24,7 +24,8 @@ CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 _KINDS = tuple(map(stages.kind_of, range(256)))
 _COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
 """For each value of the TCP flags, the sequence numbers that they consume: 1 with SYN or FIN, else 0."""
-_TIMESTAMPS, _read_first_options = (TIMESTAMPS,), Struct(f">{HEADER}xI").unpack_from
+_TIMESTAMPS = (TIMESTAMPS,)
+_read_first_options = Struct(f">{HEADER}xI").unpack_from
 _SIZES = tuple(offset >> 4 << 2 for offset in range(256))
 _match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
 """Matches the usual TCP options of a SYN from Linux: MSS, SACK permitted, timestamps and window scale."""
@@ -35,7 +36,8 @@ _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">
 def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment | None:
     """Fill `segment` from a complete TCP header, and return it; None if the flags are invalid. `end` is the end offset of the IP packet."""
     sequence, acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
-    segment.flags, segment.sequence = flags, sequence
+    segment.flags = flags
+    segment.sequence = sequence
     segment.acknowledgment = segment.highest = acknowledgment
     size = _SIZES[offset]
     length = end - l4 - size + _COUNTED[flags]

@@ -25,9 +25,11 @@ def count(ofproto: Ofproto, megaflow: Megaflow, length: int, now: float) -> None
 
 def settle(ofproto: Ofproto) -> None:
     """Add the hits of megaflows to the counters of their groups, mirrors and patch ports."""
-    uncredited, gone = ofproto.uncredited, []
+    uncredited = ofproto.uncredited
+    gone = []
     for megaflow in ofproto.unsettled:
-        packets, length = megaflow.packets, megaflow.bytes
+        packets = megaflow.packets
+        length = megaflow.bytes
         for tally in megaflow.tallies:
             tally.packets += packets
             tally.bytes += length
@@ -56,7 +58,9 @@ def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
     for megaflow in megaflows:
         if (before := ofproto.uncredited.pop(megaflow, None)) is None:
             continue
-        packets, length, used = megaflow.settled_packets - before[0], megaflow.settled_bytes - before[1], megaflow.used
+        packets = megaflow.settled_packets - before[0]
+        length = megaflow.settled_bytes - before[1]
+        used = megaflow.used
         by_route[megaflow.partitions] = by_route.get(megaflow.partitions, 0) + packets
         for table in megaflow.missed:
             table.misses += packets

@@ -15,7 +15,8 @@ def dp_hash(flow: PacketFields, basis: int) -> int:
         source = flow[slot.NW_SRC] | flow[slot.IPV6_SRC], flow[slot.TP_SRC] * ports
         target = flow[slot.NW_DST] | flow[slot.IPV6_DST], flow[slot.TP_DST] * ports
     else:
-        source, target = (flow[slot.ETH_SRC], 0), (flow[slot.ETH_DST], 0)
+        source = (flow[slot.ETH_SRC], 0)
+        target = (flow[slot.ETH_DST], 0)
     # Hash twice, because a single CRC is linear: a different basis would split the connections into the same groups.
     checksum = crc32(repr((flow[slot.NW_PROTO], sorted((source, target)))).encode())
     return crc32(b"%d" % (checksum + basis)) or 1

@@ -24,7 +24,8 @@ CROWDED_S = 1.0
 """When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused for this long."""
 _SCANNED_AT_ONCE: Final = 256
 
-EXPIRED, EVICTED = counter("megaflow_expired"), counter("megaflow_idle_evicted")
+EXPIRED = counter("megaflow_expired")
+EVICTED = counter("megaflow_idle_evicted")
 
 
 def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
@@ -62,7 +63,8 @@ def _changes_nothing(learning: Learning) -> bool:
 
 def remove_idle(ofproto: Ofproto, now: float) -> Iterator[None]:
     """Remove the expired megaflows, and the idle ones beyond their limit. Call this after reading the counters."""
-    rounds, every = ofproto.rounds, ofproto.changes.every
+    rounds = ofproto.rounds
+    every = ofproto.changes.every
     is_full = 4 * len(every) >= 3 * rounds.limit
     crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
     rounds.idle_before = now - rounds.max_idle_s

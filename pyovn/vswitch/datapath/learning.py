@@ -31,7 +31,8 @@ def needs_room(megaflow: Megaflow) -> bool:
 
 
 def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:
-    macs, key = seen.bridge.macs, (seen.vlan, seen.address)
+    macs = seen.bridge.macs
+    key = (seen.vlan, seen.address)
     changed_keys = mac_learning.learn(macs, *key, seen.port, now=now)
     if seen.hold and mac_learning.hold(macs, *key, now):
         changed_keys = (*changed_keys, key)

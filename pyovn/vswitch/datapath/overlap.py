@@ -140,7 +140,8 @@ def _by_selectivity(match: Match) -> _Terms:
 
 
 def _selectivity(term: _Term) -> tuple[bool, bool, int]:
-    at, bits = term[0], term[2].bit_count()
+    at = term[0]
+    bits = term[2].bit_count()
     return at != slot.METADATA, at in _PIPELINE and bits >= _PORT_BITS, bits
 
 
@@ -160,7 +161,8 @@ class _History:
         return self._values[at]
 
     def _read_values(self, at: int) -> list[int] | None:
-        megaflow, state = self._megaflow, self._megaflow.point.state
+        megaflow = self._megaflow
+        state = self._megaflow.point.state
         first = megaflow.key[at] if at not in _PIPELINE else state.head[at] if at < PIPELINE_END else state.registers[at - slot.REG0]
         if at not in self._slots:
             return [first, 0]
@@ -185,7 +187,8 @@ class _History:
         for (at, mask), branch in index.items():
             if not self.may_match(branch.shared):
                 continue
-            values, by_value = self.values(at), branch.by_value
+            values = self.values(at)
+            by_value = branch.by_value
             if values is not None and self.certain(at) & mask == mask:
                 if any(self.may_match_any(by_value[value & mask]) for value in values if value & mask in by_value):
                     return True
@@ -198,7 +201,8 @@ class _History:
         if self._compared > MAX_COMPARED:
             return True
         for at, wanted, mask in terms:
-            values, bits = self.values(at), mask & self.certain(at)
+            values = self.values(at)
+            bits = mask & self.certain(at)
             if values is not None and all((value ^ wanted) & bits for value in values):
                 return False
         return True

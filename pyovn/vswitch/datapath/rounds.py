@@ -32,7 +32,8 @@ SPARE_IDS = 10_000
 FEW_IDS = 100
 """This many new ids do not justify a search for unused ones."""
 
-LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
+LIMIT_GREW = counter("upcall_flow_limit_grew")
+LIMIT_SCALED = counter("upcall_flow_limit_scaled")
 
 
 def tick(ofproto: Ofproto, now: float) -> None:
@@ -45,7 +46,8 @@ def _advance(ofproto: Ofproto, now: float) -> None:
     rounds = ofproto.rounds
     if rounds.steps is None:
         rounds.number += 1
-        rounds.steps, rounds.began = _round(ofproto, now), now
+        rounds.steps = _round(ofproto, now)
+        rounds.began = now
     if ofproto.budget.run(rounds.steps):
         _end_round(ofproto, now)
 
@@ -92,7 +94,8 @@ def in_effect(ofproto: Ofproto, now: float) -> Iterator[Megaflow | None]:
     If there are few, their counters are updated first, and expired megaflows are omitted.
     """
     refresh_if_cheap(ofproto, now)
-    every, is_counted = ofproto.changes.every, has_few_megaflows(ofproto)
+    every = ofproto.changes.every
+    is_counted = has_few_megaflows(ofproto)
     for megaflow in taken(list(every)):
         is_omitted = megaflow not in every or megaflow.point.is_packet_out or (is_counted and is_expired(ofproto, megaflow, now))
         yield None if is_omitted else megaflow
@@ -103,7 +106,8 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
     yield from _count(ofproto, now)
     if rounds.requested >= rounds.number:
         yield from _credit_flows(ofproto)
-        rounds.counted, rounds.counted_at = rounds.number, now
+        rounds.counted = rounds.number
+        rounds.counted_at = now
     yield from remove_idle(ofproto, now)
     yield from _forget_ids(ofproto, now)
 
@@ -127,9 +131,11 @@ def _credit_flows(ofproto: Ofproto) -> Steps:
 
 
 def _end_round(ofproto: Ofproto, now: float) -> None:
-    rounds, megaflows = ofproto.rounds, len(ofproto.changes.every)
+    rounds = ofproto.rounds
+    megaflows = len(ofproto.changes.every)
     rounds.steps, rounds.ended, rounds.duration_s, rounds.new_megaflows = None, now, max(0.0, now - rounds.began), None
-    rounds.most, rounds.average = max(rounds.most, megaflows), (rounds.average + megaflows) // 2
+    rounds.most = max(rounds.most, megaflows)
+    rounds.average = (rounds.average + megaflows) // 2
     rounds.interval_s = ROUND_S + max(0, megaflows - rounds.idle_count) / MEGAFLOWS_PER_S
     rounds.at = now + rounds.interval_s if megaflows else NEVER
     if rounds.requested > rounds.counted:
@@ -148,12 +154,16 @@ def _forget_ids(ofproto: Ofproto, now: float) -> Steps:
 
     Megaflows that are created during this work may reuse any id, so they are tracked in `Rounds.new_megaflows`.
     """
-    by_id, every, rounds = ofproto.by_id, ofproto.changes.every, ofproto.rounds
+    by_id = ofproto.by_id
+    every = ofproto.changes.every
+    rounds = ofproto.rounds
     has_too_many = len(by_id) >= 2 * (SPARE_IDS + len(every))
     has_grown = len(by_id) > rounds.used_id_count * 5 // 4 + FEW_IDS
     if not (has_too_many or (has_grown and now >= rounds.ids_searched_at + UNUSED_ID_S)):
         return
-    old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS if has_too_many else None)), list(every), set[int]()
+    old = list(islice(by_id, len(by_id) - SPARE_IDS if has_too_many else None))
+    megaflows = list(every)
+    used = set[int]()
     new = rounds.new_megaflows = []
     for megaflow in taken(megaflows):
         used.update(_ids_of(megaflow))
@@ -169,7 +179,8 @@ def _forget_ids(ofproto: Ofproto, now: float) -> Steps:
         else:
             rounds.unused_ids.add(number)
         yield
-    rounds.used_id_count, rounds.ids_searched_at = len(used), now
+    rounds.used_id_count = len(used)
+    rounds.ids_searched_at = now
 
 
 def _ids_of(megaflow: Megaflow) -> tuple[int, ...]:

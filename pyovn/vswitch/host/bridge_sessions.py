@@ -33,7 +33,8 @@ POLL_S = 0.002
 
 
 def _follow_link(session: Session, link: Link) -> None:
-    session.is_slow, link.read_size = link.is_slow, READ_SIZE
+    session.is_slow = link.is_slow
+    link.read_size = READ_SIZE
     link.is_server = True
     session.is_congested = lambda: isinstance(link.stream, Stream) and link.stream.unread() >= WINDOW
 
@@ -102,7 +103,8 @@ class Sessions:
         session.peer = connection.peer
 
     def _accept_snooper(self, bridge: str, stream: ByteStream) -> None:
-        connection, snoopers = SnoopConnection(), self._snoopers.setdefault(bridge, [])
+        connection = SnoopConnection()
+        snoopers = self._snoopers.setdefault(bridge, [])
         snoopers.append(connection)
 
         def end() -> None:

@@ -12,8 +12,10 @@ from pyovn.core.coverage import counter
 from pyovn.vswitch.effects import AgentAddress, Export
 from pyovn.vswitch.sampling.sflow import datagram_start
 
-IPFIX_UNSENT, SFLOW_UNSENT = counter("ipfix_unsent"), counter("sflow_unsent")
-_ANY_IPV4_PEER, _ANY_PORT = "192.0.2.1", 9
+IPFIX_UNSENT = counter("ipfix_unsent")
+SFLOW_UNSENT = counter("sflow_unsent")
+_ANY_IPV4_PEER = "192.0.2.1"
+_ANY_PORT = 9
 
 log = logging.getLogger("sflow")
 

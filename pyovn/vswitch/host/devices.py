@@ -40,18 +40,29 @@ ETH_P_ALL = 3
 ARRIVALS_SIZE = 8 * 1024 * 1024
 """The receive buffer of a port, in bytes: enough for about a hundred GSO frames."""
 
-_TUNSETIFF, _TUNSETPERSIST, _TUNSETOFFLOAD = 0x400454CA, 0x400454CB, 0x400454D0
-_TUNGETIFF, _SIOCGIFHWADDR = 0x800454D2, 0x8927
-_IFF_TAP, _IFF_NO_PI, _IFF_VNET_HDR = 0x0002, 0x1000, 0x4000
-_CHECKSUMS, _TCP_SEGMENTS, _UDP_SEGMENTS = 0x01, 0x02 | 0x04 | 0x08, 0x20 | 0x40
+_TUNSETIFF = 0x400454CA
+_TUNSETPERSIST = 0x400454CB
+_TUNSETOFFLOAD = 0x400454D0
+_TUNGETIFF = 0x800454D2
+_SIOCGIFHWADDR = 0x8927
+_IFF_TAP = 0x0002
+_IFF_NO_PI = 0x1000
+_IFF_VNET_HDR = 0x4000
+_CHECKSUMS = 0x01
+_TCP_SEGMENTS = 0x02 | 0x04 | 0x08
+_UDP_SEGMENTS = 0x20 | 0x40
 
 _SOL_PACKET = 263
-_PACKET_ADD_MEMBERSHIP, _PACKET_AUXDATA, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING = 1, 8, 15, 23
+_PACKET_ADD_MEMBERSHIP = 1
+_PACKET_AUXDATA = 8
+_PACKET_VNET_HDR = 15
+_PACKET_IGNORE_OUTGOING = 23
 _PACKET_MR_PROMISC = 1
 _AUXDATA = struct.Struct("@Nii I4x4x2x2xHH")
 _STATUS_AT = socket.CMSG_LEN(0) + 3 * (sys.byteorder == "big")
 """The offset of the lowest byte of the status in `_AUXDATA`."""
-_VLAN_VALID, _VLAN_TPID_VALID = 0x10, 0x40
+_VLAN_VALID = 0x10
+_VLAN_TPID_VALID = 0x40
 
 
 class Device(Protocol):
@@ -156,11 +167,13 @@ class PacketPort:
     def read(self) -> list[bytes | OffloadedFrame]:
         """Read a batch of frames. This does not detect a deleted device; `is_bound` does."""
         frames: list[bytes | OffloadedFrame] = []
-        last, offload = offloads.WHOLE, None
+        last = offloads.WHOLE
+        offload = None
         for header, frame, auxdata in shared().receive(self._sock.fileno(), HEADER_SIZE):
             content = frame
             if header != last or (offload is not None and offload.kind):
-                last, (content, offload) = header, offloads.read(header, frame)
+                last = header
+                content, offload = offloads.read(header, frame)
             received = content if offload is None else make_offloaded_frame((content, offload))
             if not auxdata or not auxdata[_STATUS_AT] & _VLAN_VALID:
                 frames.append(received)
@@ -199,12 +212,15 @@ class PacketPort:
 
     def write_many(self, frames: Sequence[Transmit]) -> int:
         """Send the leading short frames for the default queue with one system call, and return how many were sent."""
-        messages, header, last = [], offloads.WHOLE, None
+        messages = []
+        header = offloads.WHOLE
+        last = None
         for _, frame, offload, queue in frames:
             if queue or len(frame) > SHORT:
                 break
             if offload is not last or (offload is not None and offload.kind):
-                header, last = offloads.WHOLE if offload is None else offloads.write_header(frame, offload), offload
+                header = offloads.WHOLE if offload is None else offloads.write_header(frame, offload)
+                last = offload
             messages.append(header + frame)
         return shared_sender().send(self._sock.fileno(), messages) if messages else 0
 
@@ -226,7 +242,9 @@ class PacketPort:
 
 def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
     """Send frames in order, in batches where that is faster. Returns the frames that the kernel refused."""
-    at, count, refused = 0, len(frames), []
+    at = 0
+    count = len(frames)
+    refused = []
     while at < count:
         sent = device.write_many(frames[at : at + NUMBER]) if count - at >= FEW and isinstance(device, PacketPort) else 0
         if not sent:

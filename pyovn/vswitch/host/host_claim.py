@@ -38,4 +38,5 @@ class HostClaim:
         """Release the claim, so that another process can use the host."""
         if self._descriptor is not None:
             os.close(self._descriptor)
-        self._descriptor, self.is_held = None, False
+        self._descriptor = None
+        self.is_held = False

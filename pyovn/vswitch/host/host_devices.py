@@ -31,8 +31,12 @@ class HostDevices:
     def __init__(self, context: ProviderContext, follow: Callable[[str], None]) -> None:
         """The worker calls `follow` with a port's name when upper devices or tc filters of its device have changed."""
         self.open: dict[str, HostDevice] = {}
-        self.barrier, self.users = Barrier(), DeviceUsers(context.loop.now)
-        self._loop, self._intake, self._follow, self._internal = context.loop, context.intake, follow, InternalPorts()
+        self.barrier = Barrier()
+        self.users = DeviceUsers(context.loop.now)
+        self._loop = context.loop
+        self._intake = context.intake
+        self._follow = follow
+        self._internal = InternalPorts()
         self._following = Chore(context.worker, self._follow_users, [self.users.fileno()])
         self._counting = Chore(context.worker, self._count_drops)
 

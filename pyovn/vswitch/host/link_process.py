@@ -77,9 +77,11 @@ class LinkProcess:
     """Connects `LinkSessions` to the sockets and to ovs-vswitchd."""
 
     def __init__(self, channel: ChildChannel, parent_stat: int) -> None:
-        self._channel, self._parent_stat = channel, parent_stat
+        self._channel = channel
+        self._parent_stat = parent_stat
         self._sessions = LinkSessions(heard_until=0.0)
-        self._routes, self._buffer = Routes(), new_buffer()
+        self._routes = Routes()
+        self._buffer = new_buffer()
         self._inlets: dict[int, Inlet] = {}
         """The sockets to read, by descriptor."""
         self._epoll = select.epoll()
@@ -93,7 +95,8 @@ class LinkProcess:
         """The latest answer of the main loop."""
         self._heard: _Heard | None = None
         self._stall_limit_s = NEVER
-        self._slack_s, self._slack_until = 0.0, 0.0
+        self._slack_s = 0.0
+        self._slack_until = 0.0
 
     def run(self) -> None:
         poll = select.poll()
@@ -122,7 +125,8 @@ class LinkProcess:
     def _rest(self, poll: select.poll) -> None:
         """Ignore frames and timers for a moment, because a wakeup costs more than a packet. A message from ovs-vswitchd ends the rest."""
         if (now := time.monotonic()) >= self._slack_until:
-            self._slack_s, self._slack_until = self._sessions.slack_s(), now + REPORT_INTERVAL_S
+            self._slack_s = self._sessions.slack_s()
+            self._slack_until = now + REPORT_INTERVAL_S
         if self._slack_s >= MIN_REST_S:
             poll.register(self._channel, select.POLLIN)
             poll.register(self._epoll, 0)
@@ -138,7 +142,8 @@ class LinkProcess:
     def _handle(self, message: Any, now: float) -> None:
         match message:
             case Progress(reported_at, stall_limit_s):
-                self._is_answered, self._stall_limit_s = reported_at >= self._reported_at, stall_limit_s
+                self._is_answered = reported_at >= self._reported_at
+                self._stall_limit_s = stall_limit_s
                 self._progress = message
             case Refresh():
                 self._report(now, is_complete=True)
@@ -228,4 +233,5 @@ class LinkProcess:
         self._channel.send(Report(now, is_complete, states, sessions.transitions, dict(self._traffic), [*self._strays], [*self._unsent]))
         for reported in (sessions.changed_bfd, sessions.changed_lacp, sessions.transitions, self._traffic, self._strays, self._unsent):
             reported.clear()
-        self._reported_at, self._is_answered = now, False
+        self._reported_at = now
+        self._is_answered = False

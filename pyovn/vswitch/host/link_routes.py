@@ -52,7 +52,9 @@ def _packet_socket(name: str) -> int | None:
 
 
 def _tunnel_route(port: BridgePort, config: TunnelConfig, oam: bool) -> TunnelRoute:
-    address, remote, local = IPv4Address if config.family == 4 else IPv6Address, config.remote or 0, config.local or 0
+    address = IPv4Address if config.family == 4 else IPv6Address
+    remote = config.remote or 0
+    local = config.local or 0
     header = header_of(TunnelOutput(port, remote, local, config.family, config.out_key or 0, (), oam))
     tos, ttl = outer_of(config, INTERNETWORK_CONTROL, HOPS)
     options = SendOptions(str(address(local)) if local else "", tos, ttl, config.may_fragment)

@@ -15,10 +15,12 @@ from pyovn.vswitch.datapath.module.uapi import PacketAttr
 from pyovn.vswitch.host.link_messages import Format, Stray, TunnelRoute
 
 BATCH = 64
-_MAX_PACKET, _MAX_ANCILLARY = 1 << 17, 64
+_MAX_PACKET = 1 << 17
+_MAX_ANCILLARY = 64
 _UPCALL_HEADERS = 24
 """The length of the headers of netlink, generic netlink and the openvswitch module."""
-_TUNNEL_HEADER, _BRIDGED_ETHERNET = 8, b"\x65\x58"
+_TUNNEL_HEADER = 8
+_BRIDGED_ETHERNET = b"\x65\x58"
 _VLAN_VALID = 0x10
 
 
@@ -26,7 +28,8 @@ class Inlet:
     """A socket on which frames of BFD and LACP arrive, among others."""
 
     def __init__(self, number: int, kind: Format, descriptor: int) -> None:
-        self.number, self._format = number, kind
+        self.number = number
+        self._format = kind
         self.sock = socket.socket(fileno=descriptor)
         self._udp = UdpPort(self.sock, 6 if self.sock.family == socket.AF_INET6 else 4) if kind is Format.TUNNEL else None
 

@@ -44,7 +44,8 @@ log = logging.getLogger("bfd")
 
 START_LIMIT_S, HANG_LIMIT_S = 60.0, 2.0
 """The time that the process has for its first report, and for each later one."""
-FIRST_RETRY_S, MAX_RETRY_S = 1.0, 60.0
+FIRST_RETRY_S = 1.0
+MAX_RETRY_S = 60.0
 REFRESH_LIMIT_S, EXIT_LIMIT_S = 0.2, 1.0
 """How long the main loop waits for current counters, and for the release of a UDP port."""
 MAX_BACKLOG = 4096
@@ -87,7 +88,9 @@ class LinkWorker:
 
     def __init__(self, worker: Worker, switch: Switch, intake: Intake, *, is_enabled: bool) -> None:
         self._intake = intake
-        self._loop, self._switch, self._is_enabled = worker.loop, switch, is_enabled
+        self._loop = worker.loop
+        self._switch = switch
+        self._is_enabled = is_enabled
         self._starting = Chore(worker, self._start)
         self._liveness = switch.ofproto.liveness
         self._liveness.refresh = self._refresh
@@ -95,7 +98,8 @@ class LinkWorker:
         self._numbers = count()
         self._child: _Child | None = None
         self._killed: list[subprocess.Popen[bytes]] = []
-        self._start_at, self._retry_s = 0.0, FIRST_RETRY_S
+        self._start_at = 0.0
+        self._retry_s = FIRST_RETRY_S
 
     def add_inlet(self, inlet: Inlet) -> None:
         number = next(self._numbers)
@@ -119,7 +123,8 @@ class LinkWorker:
 
     def serve_upcall(self, stray: Stray, now: float) -> str | None:
         """`Inlet.serve` for the kernel datapaths, where the origin is the userdata of a `SlowPath` action."""
-        ofproto, userdata = self._switch.ofproto, stray.origin
+        ofproto = self._switch.ofproto
+        userdata = stray.origin
         action = ofproto.by_id.get(userdata) if isinstance(userdata, int) else None
         if not isinstance(action, SlowPath):
             return None
@@ -284,7 +289,8 @@ class LinkWorker:
             log.error("the process for BFD and LACP has failed: %s", crash.error)
         reports = [message for message in messages if isinstance(message, Report)]
         for report in reports:
-            child.reported_at, child.deadline = report.at, NEVER
+            child.reported_at = report.at
+            child.deadline = NEVER
             self._apply(child, report, self._loop.now())
         return any(report.is_complete for report in reports)
 
@@ -296,10 +302,12 @@ class LinkWorker:
         for name, traffic in report.traffic.items():
             if name in ofproto.ingress_ports:
                 port = ofproto.ingress_ports[name].port
-                port.tx_packets, port.tx_bytes = port.tx_packets + traffic.tx_packets, port.tx_bytes + traffic.tx_bytes
+                port.tx_packets = port.tx_packets + traffic.tx_packets
+                port.tx_bytes = port.tx_bytes + traffic.tx_bytes
                 # The kernel datapaths count received frames themselves.
                 if ofproto.datapath is self._switch.userspace:
-                    port.rx_packets, port.rx_bytes = port.rx_packets + traffic.rx_packets, port.rx_bytes + traffic.rx_bytes
+                    port.rx_packets = port.rx_packets + traffic.rx_packets
+                    port.rx_bytes = port.rx_bytes + traffic.rx_bytes
         # Send new settings first, because they make the process forget the origins that it knows.
         self._pass_messages(child, now)
         for stray in report.strays:

@@ -27,11 +27,15 @@ from pyovn.vswitch.model.ofproto import IngressPort
 from pyovn.vswitch.model.port import BridgePort, Kind, LinkModes
 from pyovn.vswitch.switch import Switch
 
-ETHTOOL_REQUESTS, STATISTICS_READ = counter("netdev_get_ethtool"), counter("netdev_get_stats")
+ETHTOOL_REQUESTS = counter("netdev_get_ethtool")
+STATISTICS_READ = counter("netdev_get_stats")
 
 _GET_ROUTE = 26
-_RTA_DST, _RTA_OIF = 1, 4
-_SIOCETHTOOL, _GET_SETTINGS, _GET_DRIVER = 0x8946, 0x01, 0x03
+_RTA_DST = 1
+_RTA_OIF = 4
+_SIOCETHTOOL = 0x8946
+_GET_SETTINGS = 0x01
+_GET_DRIVER = 0x03
 _UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
 _DUPLEX = {0: "half", 1: "full"}
 
@@ -62,7 +66,8 @@ class Survey:
     """Polls the status of devices and tunnels through the worker, and reports it to the `Switch`."""
 
     def __init__(self, switch: Switch, worker: Worker) -> None:
-        self._switch, self._now = switch, worker.loop.now
+        self._switch = switch
+        self._now = worker.loop.now
         self._examiner = Examiner()
         self._left: list[str] = []
         self._rotation: dict[IngressPort, None] = {}

@@ -68,7 +68,9 @@ class PortDevices:
     """The open devices of a switch's ports."""
 
     def __init__(self, switch: Switch, worker: Worker) -> None:
-        self._switch, self._worker, self._now = switch, worker, worker.loop.now
+        self._switch = switch
+        self._worker = worker
+        self._now = worker.loop.now
         self.provider: Provider | None = None
         self.open: dict[str, _Device] = {}
         self._refusals: dict[str, str] = {}
@@ -171,7 +173,8 @@ class PortDevices:
             await self._links_changed(failed)
 
     def _opened(self, name: str, device: _Device, refused: str) -> None:
-        self.open[name], link = device, device.link
+        self.open[name] = device
+        link = device.link
         self._refusals.pop(name, None)
         self._tell(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up))
         if refused:
@@ -323,7 +326,8 @@ async def _open(provider: Provider, wanted: OpenDevice) -> tuple[_Device | None,
     try:
         await in_worker(remove_policer, name)
         queued = await provider.open_device(name, wanted.kind)
-        link, refused = await provider.link(name), ""
+        link = await provider.link(name)
+        refused = ""
         if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
             refused = await in_worker(_set, missing)
             link = await provider.link(name)

@@ -104,7 +104,9 @@ class Intake:
     """Reads all packet sources and serves them fairly. `carry_out` is called to send the resulting output of the `Switch`."""
 
     def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
-        self._loop, self._switch, self._carry_out = loop, switch, carry_out
+        self._loop = loop
+        self._switch = switch
+        self._carry_out = carry_out
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
         self._queues: dict[Source, Queue] = {}
@@ -270,7 +272,8 @@ class Intake:
         """Let packets be served without a turn of the loop's tasks. `due` gives the time at which those must run after the packets."""
 
         def serve(now: float) -> float:
-            packet_ins, self._is_contested = self._switch.packet_ins, False
+            packet_ins = self._switch.packet_ins
+            self._is_contested = False
             self._serve_until(now, now + STAY_S)
             return due() if self._switch.packet_ins == packet_ins else 0.0
 
@@ -289,7 +292,8 @@ class Intake:
         """Serve packets. If the `Switch` has other work, packets get only as much time as that work has used since packets were last
         served.
         """
-        began, is_busy = self._loop.now(), self._loop.is_busy or bool(self._waiting)
+        began = self._loop.now()
+        is_busy = self._loop.is_busy or bool(self._waiting)
         was_contested, self._is_contested = self._is_contested, is_busy and self._switch.due() <= began
         earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
         self._credit_s = min(earned_s, STAY_S) if self._is_contested else STAY_S
@@ -301,10 +305,12 @@ class Intake:
         no other work.
         """
         switch = self._switch
-        packet_ins, looked_at = switch.packet_ins, now
+        packet_ins = switch.packet_ins
+        looked_at = now
         is_alone = not self._loop.is_busy
         stays = is_alone and now < self._left_at + SLICE_S
-        events, self._left_at = self._epoll.poll(0), now
+        events = self._epoll.poll(0)
+        self._left_at = now
         while events or self._waiting:
             for descriptor, _ in events:
                 if (read := self._readers.get(descriptor)) is not None:
@@ -340,7 +346,8 @@ class Intake:
 
         Dropping lasts at most one slice at a time. Then one packet is served, so that the port never stops entirely.
         """
-        packets, began = source.read(), None
+        packets = source.read()
+        began = None
         while len(packets) >= MANY and packet_age(source.fileno()) > LATE_S:
             now = self._loop.now()
             if not queue.late:
@@ -368,7 +375,8 @@ class Intake:
                 now = self._serve(queue, now)
         if only_urgent or not queues:
             return now
-        end, self._min_served_s = now + BULK_SLICE_S, max(self._min_served_s, queues[0].served_s)
+        end = now + BULK_SLICE_S
+        self._min_served_s = max(self._min_served_s, queues[0].served_s)
         for queue in queues:
             if now >= end or queue.served_s >= self._min_served_s + queue.slice_s:
                 break
@@ -377,7 +385,11 @@ class Intake:
 
     def _serve(self, queue: Queue, now: float) -> float:
         """Forward a queue's packets until its slice is over. Returns the current time."""
-        switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + queue.slice_s
+        switch = self._switch
+        name = queue.name
+        packets = queue.packets
+        clock = self._loop.now
+        end = now + queue.slice_s
         if name is not None and queue.serve is None and isinstance(packets, deque) and len(packets) >= MANY:
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()

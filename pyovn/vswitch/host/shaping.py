@@ -23,25 +23,42 @@ DEFAULT_RATE = 10_000_000_000
 TICK_NS = 64
 """The kernel's time unit for token buckets."""
 
-_NEW_QDISC, _DELETE_QDISC, _GET_QDISC, _NEW_CLASS, _DELETE_CLASS, _GET_CLASS = 36, 37, 38, 40, 41, 42
+_NEW_QDISC = 36
+_DELETE_QDISC = 37
+_GET_QDISC = 38
+_NEW_CLASS = 40
+_DELETE_CLASS = 41
+_GET_CLASS = 42
 _HEADER = Struct("=BxxxiIII")
 """struct tcmsg: family, device, handle, parent, info."""
-_KIND, _OPTIONS, _STATISTICS = 1, 2, 7
-_PARAMETERS, _GLOBAL, _RATE64, _CEILING64 = 1, 2, 6, 7
-_BASIC, _QUEUE = 1, 3
+_KIND = 1
+_OPTIONS = 2
+_STATISTICS = 7
+_PARAMETERS = 1
+_GLOBAL = 2
+_RATE64 = 6
+_CEILING64 = 7
+_BASIC = 1
+_QUEUE = 3
 
 _RATE = Struct("=BBHhHI")
 """struct tc_ratespec, of which Linux uses the link layer (Ethernet), the minimum frame length, and the rate."""
 _CLASS = Struct("=12s12sIIIII")
-_ETHERNET, _SHORTEST = 1, 64
-_LONG, _WORDS = Struct("=Q"), Struct("=QI")
+_ETHERNET = 1
+_SHORTEST = 64
+_LONG = Struct("=Q")
+_WORDS = Struct("=QI")
 _MOST32 = 0xFFFFFFFF
 
-_ROOT, _HANDLE, _TOP = 0xFFFFFFFF, 0x10000, 0x1FFFE
+_ROOT = 0xFFFFFFFF
+_HANDLE = 0x10000
+_TOP = 0x1FFFE
 _MTU_MARGIN = 64
 
-_DELETE_FILTER, _GET_FILTER = 45, 46
-_INGRESS_HANDLE, _ALL_PROTOCOLS = 0xFFFF0000, socket.htons(3)
+_DELETE_FILTER = 45
+_GET_FILTER = 46
+_INGRESS_HANDLE = 0xFFFF0000
+_ALL_PROTOCOLS = socket.htons(3)
 _POLICERS = {(b"matchall\0", 1 << 16 | _ALL_PROTOCOLS): 2, (b"basic\0", 49 << 16 | _ALL_PROTOCOLS): 3}
 """Open vSwitch's policing filters by kind, priority and protocol, each with the attribute that has its actions."""
 
@@ -196,7 +213,8 @@ def queues_of(name: str) -> tuple[int, dict[int, tuple[Class, Usage]]] | None:
 
 
 def _read_class(attrs: dict[int, bytes]) -> tuple[Class, Usage]:
-    options, counters = dict(attributes(attrs.get(_OPTIONS, b""))), dict(attributes(attrs.get(_STATISTICS, b"")))
+    options = dict(attributes(attrs.get(_OPTIONS, b"")))
+    counters = dict(attributes(attrs.get(_STATISTICS, b"")))
     low, high, buffer, _, _, _, priority = _CLASS.unpack_from(options[_PARAMETERS])
     min_rate, max_rate = (
         int(_LONG.unpack(options[wide])[0] if wide in options else _RATE.unpack(narrow)[5])

@@ -11,7 +11,8 @@ from pyovn.runtime.linux.socket_filter import Program
 
 GUEST_BITS = 3
 GUEST_QUEUES = 1 << GUEST_BITS
-_WHOLE_FRAME, _BRIDGED_ETHERNET = 0x7FFFFFFF, 0x6558
+_WHOLE_FRAME = 0x7FFFFFFF
+_BRIDGED_ETHERNET = 0x6558
 
 
 def link_protocols(*, are_wanted: bool) -> Program:

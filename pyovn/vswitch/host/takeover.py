@@ -25,7 +25,9 @@ class Takeover:
 
     def __init__(self, ofproto: Ofproto, now: float, flows: Callable[[], Iterable[InheritedFlow]] | None) -> None:
         """`flows` reads the inherited flows; None if there are none."""
-        self._ofproto, self._until, self._flows = ofproto, now + MAX_WAIT_S, flows
+        self._ofproto = ofproto
+        self._until = now + MAX_WAIT_S
+        self._flows = flows
         self._now = now
         self._steps: Steps | None = None
         self._renews_until = now
@@ -46,7 +48,8 @@ class Takeover:
         if self._flows is None or not self.is_renewing():
             return False
         if self._steps is None:
-            self._steps, self._renews_until = inherit(self._ofproto, self._flows(), now), now + MAX_RENEWAL_S
+            self._steps = inherit(self._ofproto, self._flows(), now)
+            self._renews_until = now + MAX_RENEWAL_S
         if now < self._renews_until and not self._ofproto.budget.run(self._steps):
             return False
         self.close()

@@ -81,7 +81,8 @@ class SwitchTask:
         if dummies is None:
             self._devices.follow_host()
             Chore(self.worker, _import_openflow).request()
-            switch.is_host_busy, switch.ofproto.is_setting_links = self._is_busy, self._devices.is_setting_links
+            switch.is_host_busy = self._is_busy
+            switch.ofproto.is_setting_links = self._devices.is_setting_links
         self._has_begun = False
         """Whether the current provider has released the stale ports of a previous process."""
         self._must_renew = False

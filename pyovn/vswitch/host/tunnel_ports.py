@@ -20,8 +20,11 @@ class TunnelPorts:
 
     def __init__(self, context: ProviderContext, open_port: Callable[[str, Kind, int], Job], close_port: Callable[[str], Job]) -> None:
         """`open_port` takes the port's name, kind and UDP port, and may raise `DatapathError`."""
-        self._loop, self._switch, self._worker = context.loop, context.switch, context.worker
-        self._open_port, self._close_port = open_port, close_port
+        self._loop = context.loop
+        self._switch = context.switch
+        self._worker = context.worker
+        self._open_port = open_port
+        self._close_port = close_port
         self.users: dict[str, int] = {}
         """The number of OpenFlow tunnel ports that use each open datapath port, by its name."""
         self._queued: set[str] = set()
@@ -92,7 +95,8 @@ class TunnelPorts:
             if is_shortage(str(error)):
                 self._retrying.request(self._loop.now() + RETRY_S)
         else:
-            self._results[name], self.users[name] = "", 0
+            self._results[name] = ""
+            self.users[name] = 0
 
     async def _close_unused(self) -> None:
         # A switch that has lost the database's lock removes its tunnels, but leaves the devices to the next switch.

@@ -90,7 +90,8 @@ class TunnelSockets:
             if port is None:
                 unsent.append(Unsent(datagram))
                 continue
-            to, way = (_text(remote, family), number), _way(local, family, (tos, ttl, may_fragment), queue)
+            to = (_text(remote, family), number)
+            way = _way(local, family, (tos, ttl, may_fragment), queue)
             try:
                 port.send(payload, to, way, flow=source, size=size)
             except OSError as error:

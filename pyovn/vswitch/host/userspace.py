@@ -49,7 +49,8 @@ class UserspaceProvider:
         self._loop, self._switch, self._intake, self._lose, *_ = context
         self.datapath = context.switch.userspace
         self.datapath.keeps_idle_megaflows = True
-        self._devices, self._tunnels = HostDevices(context, self._shield), TunnelSockets()
+        self._devices = HostDevices(context, self._shield)
+        self._tunnels = TunnelSockets()
         self._taken: set[int] = set()
         """The tunnel UDP ports that could not be opened, and are retried."""
         self._urgent: dict[str, PacketPort] = {}
@@ -57,11 +58,13 @@ class UserspaceProvider:
         self._links = context.links
         self._inlets: dict[Source, Inlet] = {}
         """The sockets for BFD, LACP and spanning trees, which the link process may borrow."""
-        self._retry_at, self._check_at = NEVER, 0.0
+        self._retry_at = NEVER
+        self._check_at = 0.0
         self._splitting = Chore(context.worker, self._add_urgent_sockets)
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
-        tracker, now = self.datapath.conntrack, self._loop.now()
+        tracker = self.datapath.conntrack
+        now = self._loop.now()
         for connection in unpack(leftovers.take_connections(), now):
             if connection.original not in tracker.by_key and connection.reply not in tracker.by_key:
                 entry.add(tracker, connection, now)
@@ -98,7 +101,8 @@ class UserspaceProvider:
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         frames: dict[str, list[Transmit]] = defaultdict(list)
-        datagrams, others = [], []
+        datagrams = []
+        others = []
         for effect in effects:
             if type(effect) is Transmit:
                 frames[effect.interface].append(effect)
@@ -111,7 +115,8 @@ class UserspaceProvider:
                 self._tunnels.close_port(effect.port, self._stop_reading)
             else:
                 others.append(effect)
-        unsent, devices = self._tunnels.send(datagrams) if datagrams else [], self._devices.open
+        unsent = self._tunnels.send(datagrams) if datagrams else []
+        devices = self._devices.open
         BATCHES.count += len(frames) + bool(datagrams)
         for name, some in frames.items():
             unsent += map(Unsent, transmit(devices[name].io, some) if name in devices else some)

@@ -12,7 +12,8 @@ from pyovn.vswitch.ipsec.tunnels import UDP_PORTS, Credentials, Pem, Tunnel
 
 PREFIX = "ovs-ipsec-"
 """The prefix of the generated file and connection names."""
-IKE_PROPOSAL, ESP_PROPOSAL = "aes256gcm16-prfsha256-modp2048", "aes256gcm16-modp2048"
+IKE_PROPOSAL = "aes256gcm16-prfsha256-modp2048"
+ESP_PROPOSAL = "aes256gcm16-modp2048"
 
 Section: TypeAlias = "dict[str, str | Section]"
 
@@ -31,7 +32,9 @@ class Configuration:
 
 def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuration:
     """The strongSwan configuration for these tunnels. Tunnel packets with `skb_mark` are never sent unencrypted."""
-    config, connections, secrets = Configuration(), dict[str, "str | Section"](), dict[str, "str | Section"]()
+    config = Configuration()
+    connections = dict[str, "str | Section"]()
+    secrets = dict[str, "str | Section"]()
     for tunnel in (tunnel for tunnel in tunnels if tunnel.remote_ip):
         # The name appears in logs, so hash the row's uuid into it: otherwise it could be used to test guesses of a pre-shared key.
         name = config.connections[tunnel.row.name] = PREFIX + _digest(repr((tunnel.row.uuid, *tunnel[1:-1])))
@@ -72,7 +75,8 @@ def _encrypted(name: str, tunnel: Tunnel) -> Section:
 
 def _blocked(name: str, tunnel: Tunnel) -> Section:
     here = tunnel.local_ip or ("::/0" if ":" in tunnel.remote_ip else "0.0.0.0/0")
-    ways, there = _selectors(tunnel.udp_port).items(), tunnel.remote_ip
+    ways = _selectors(tunnel.udp_port).items()
+    there = tunnel.remote_ip
     return _dropped({f"{name}-{way}": {"local_ts": f"{here}[{near}]", "remote_ts": f"{there}[{far}]"} for way, (near, far) in ways})
 
 

@@ -56,7 +56,8 @@ def tunnel_of(row: Interface, other_config: Mapping[str, str], read: Callable[[s
     if row.type not in (*UDP_PORTS, *GRE_TYPES) or options.keys().isdisjoint(_KEYS):
         return None
     port = 0 if row.type in GRE_TYPES else InterfaceOptions.dst_port(options) or UDP_PORTS[row.type]
-    local, remote = _address(InterfaceOptions.local_ip(options)), _address(InterfaceOptions.remote_ip(options))
+    local = _address(InterfaceOptions.local_ip(options))
+    remote = _address(InterfaceOptions.remote_ip(options))
     tunnel = Tunnel(row, local if (":" in local) == (":" in remote) else "", remote, port, any(options.get(key) == "yes" for key in IN_UDP))
     if not remote:
         return tunnel._replace(problem="'remote_ip' is not an address")
@@ -86,7 +87,8 @@ def _credentials(options: Mapping[str, str], other_config: Mapping[str, str], re
             raise ValueError(f"Open_vSwitch.other_config has no '{key}'")
         return read(other_config[key])
 
-    certificate, theirs = own(SwitchSettings.certificate), read(remote_cert) if remote_cert else None
+    certificate = own(SwitchSettings.certificate)
+    theirs = read(remote_cert) if remote_cert else None
     remote_name = theirs.name if theirs else remote_name
     for what, name in (("the name in 'certificate'", certificate.name), ("the peer's name", remote_name)):
         # Accept only host names, because strongSwan treats some other strings as patterns that match every peer.

@@ -11,8 +11,10 @@ from pyovn.packet import lacp
 from pyovn.packet.lacp import ACTIVITY, AGGREGATION, COLLECTING, DISTRIBUTING, SYNCHRONIZATION, TIMEOUT, Lacpdu, Marker, PortInfo
 from pyovn.packet.malformed import Malformed
 
-FAST_PERIODIC_TIME, SLOW_PERIODIC_TIME = 1.0, 30.0
-SHORT_TIMEOUT_TIME, LONG_TIMEOUT_TIME = 3.0, 90.0
+FAST_PERIODIC_TIME = 1.0
+SLOW_PERIODIC_TIME = 30.0
+SHORT_TIMEOUT_TIME = 3.0
+LONG_TIMEOUT_TIME = 90.0
 MAX_LACPDUS = 3
 """The maximum number of LACPDUs in one `FAST_PERIODIC_TIME`."""
 
@@ -126,7 +128,8 @@ class AggregationPort:
         pdus: list[Lacpdu | Marker] = [*self.responses]
         self.responses.clear()
         if now >= self.transmit_at:
-            self.last_sent, self.ntt = self.actor, False
+            self.last_sent = self.actor
+            self.ntt = False
             self.sent_at.append(now)
             self.statistics.tx_pdus += 1
             pdus.append(Lacpdu(self.last_sent, self.partner))
@@ -152,14 +155,19 @@ class AggregationPort:
 
     def _expire(self, now: float) -> None:
         self._set_partner_state(clear=SYNCHRONIZATION, add=TIMEOUT)
-        self.receive_state, self.current_while = Receive.EXPIRED, now + SHORT_TIMEOUT_TIME
+        self.receive_state = Receive.EXPIRED
+        self.current_while = now + SHORT_TIMEOUT_TIME
 
     def _record_default(self, state: Receive) -> None:
-        self.partner, self.defaulted, self.receive_state, self.current_while = PARTNER_ADMIN, True, state, NEVER
+        self.partner = PARTNER_ADMIN
+        self.defaulted = True
+        self.receive_state = state
+        self.current_while = NEVER
 
     def _record_pdu(self, pdu: Lacpdu) -> None:
         """Record a LACPDU. The partner is in sync if it says so for this port or for an individual link, and one end is active."""
-        self.partner, self.defaulted = pdu.actor, False
+        self.partner = pdu.actor
+        self.defaulted = False
         is_matched = _is_same_port(pdu.partner, self.admin) or not pdu.actor.state & AGGREGATION
         if not (is_matched and (pdu.actor.state | self.admin.state & pdu.partner.state) & ACTIVITY):
             self._set_partner_state(clear=SYNCHRONIZATION)

@@ -17,9 +17,12 @@ from pyovn.packet.malformed import Malformed
 from pyovn.packet.udp import Udp
 
 DESTINATION_MAC = 0x0023_2000_0001
-SOURCE_IP, DESTINATION_IP = int(IPv4Address("169.254.1.1")), int(IPv4Address("169.254.1.0"))
-INTERNETWORK_CONTROL, HOPS = 0xC0, 255
-FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
+SOURCE_IP = int(IPv4Address("169.254.1.1"))
+DESTINATION_IP = int(IPv4Address("169.254.1.0"))
+INTERNETWORK_CONTROL = 0xC0
+HOPS = 255
+FIRST_SOURCE_PORT = 49152
+SOURCE_PORTS = 16384
 CONTROL_AT_LEAST = 100
 """With `forwarding_if_rx`, the number of receive intervals that may pass without a control packet."""
 MIN_SILENCE_S = 2.0
@@ -82,8 +85,11 @@ class InterfaceSession:
 
     def configure(self, config: Config, now: float) -> None:
         if config.decay_min_rx_us != self.config.decay_min_rx_us:
-            self.idle, self.busy_at = False, now
-        self.config, self.last_received, self.last_sent = config, None, None
+            self.idle = False
+            self.busy_at = now
+        self.config = config
+        self.last_received = None
+        self.last_sent = None
         self._offer(now)
 
     def accepts(self, frame: bytes) -> bool:
@@ -103,8 +109,11 @@ class InterfaceSession:
 
     def count_data(self, rx_packets: int, now: float) -> None:
         """Tell from the port's counter whether data has arrived. The counter may lag behind the control packets."""
-        config, session, data = self.config, self.session, rx_packets - self.control_packets
-        came, self.seen = data > self.seen, max(data, self.seen)
+        config = self.config
+        session = self.session
+        data = rx_packets - self.control_packets
+        came = data > self.seen
+        self.seen = max(data, self.seen)
         if came:
             self.data_until = now + max(session.detection_s, config.multiplier * config.min_rx_us / 1e6, MIN_SILENCE_S)
         if came or session.state != bfd.UP:

@@ -26,7 +26,8 @@ log = logging.getLogger("bond")
 HASHES = 256
 """The number of hash values, each assigned to a member (ovs-vswitchd(8), BOND COMMANDS)."""
 
-TYPE_RARP, REVERSE_REQUEST = 0x8035, 3
+TYPE_RARP = 0x8035
+REVERSE_REQUEST = 3
 
 
 class Mode(Enum):
@@ -158,7 +159,8 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
         bond.active = _best(bond, turned)
         assignment = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
         if assignment != bond.assignment:
-            before, bond.assignment = bond.assignment[0], assignment
+            before = bond.assignment[0]
+            bond.assignment = assignment
             if bond.active is not before:
                 log.info("bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none")
             changed(bond)
@@ -170,7 +172,8 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
 def _follow(bond: Bond, member: Member, now: float) -> bool:
     """Enable or disable a member whose link state has lasted long enough; returns whether it changed."""
     if member.port.is_live is not member.link:
-        member.link, member.override = member.port.is_live, None
+        member.link = member.port.is_live
+        member.override = None
     wanted = member.link if member.override is None else member.override
     if wanted is member.enabled:
         member.turns_at = NEVER
@@ -180,7 +183,8 @@ def _follow(bond: Bond, member: Member, now: float) -> bool:
         member.turns_at = now if member.override is not None else now + delay
     if now < member.turns_at:
         return False
-    member.enabled, member.turns_at = wanted, NEVER
+    member.enabled = wanted
+    member.turns_at = NEVER
     log.info("bond %s: member %s: %s", bond.config.name, member.port.name, "enabled" if wanted else "disabled")
     return True
 

@@ -18,8 +18,11 @@ from pyovn.core.coverage import Counter, counter
 from pyovn.openflow.match import Match
 from pyovn.vswitch.model.classifier import Classifier, Partition, taken
 
-RECONFIGURED, FLOWS_CHANGED, PORT_TOGGLED = counter("rev_reconfigure"), counter("rev_flow_table"), counter("rev_port_toggled")
-MAC_LEARNED, BOND_CHANGED = counter("rev_mac_learning"), counter("rev_bond")
+RECONFIGURED = counter("rev_reconfigure")
+FLOWS_CHANGED = counter("rev_flow_table")
+PORT_TOGGLED = counter("rev_port_toggled")
+MAC_LEARNED = counter("rev_mac_learning")
+BOND_CHANGED = counter("rev_bond")
 GROUPS_LEARNED = counter("rev_mcast_snooping")
 STP_CHANGED, RSTP_CHANGED = counter("rev_stp"), counter("rev_rstp")
 """Counters for the causes of revalidator sweeps."""

@@ -14,7 +14,8 @@ from itertools import count, filterfalse
 from pyovn.core.coverage import counter
 from pyovn.vswitch.model.port import BridgePort, Kind
 
-ADDED, DELETED = counter("dpif_port_add"), counter("dpif_port_del")
+ADDED = counter("dpif_port_add")
+DELETED = counter("dpif_port_del")
 
 FIRST_OF_BRIDGES = 100
 """The first number for the local ports of dummy bridges."""

@@ -84,7 +84,8 @@ def thaw(flow: PacketFields, state: FrozenState) -> None:
 
 def clear_tunnel(flow: PacketFields) -> None:
     """Set all tunnel fields to zero."""
-    flow[slot.TUN_ID : slot.CT_STATE], flow[slot.TUN_METADATA0 :] = _NO_TUNNEL, _NO_OPTIONS
+    flow[slot.TUN_ID : slot.CT_STATE] = _NO_TUNNEL
+    flow[slot.TUN_METADATA0 :] = _NO_OPTIONS
 
 
 def head_of(flow: PacketFields) -> tuple[int, ...]:
@@ -94,7 +95,8 @@ def head_of(flow: PacketFields) -> tuple[int, ...]:
     return tuple(head)
 
 
-_NO_CONNECTION, _NO_TUNNEL = (0,) * (slot.ETH_SRC - slot.CT_STATE), (0,) * (slot.CT_STATE - slot.TUN_ID)
+_NO_CONNECTION = (0,) * (slot.ETH_SRC - slot.CT_STATE)
+_NO_TUNNEL = (0,) * (slot.CT_STATE - slot.TUN_ID)
 _NO_OPTIONS = (0,) * slot.TUN_OPTIONS
 _NO_HEAD = tuple(ports.UNSET if at == slot.ACTSET_OUTPUT else 0 for at in range(1, PIPELINE_END))
 _NO_REGISTERS = (0,) * (REGISTERS_END - slot.REG0)

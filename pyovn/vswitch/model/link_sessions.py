@@ -21,8 +21,11 @@ from pyovn.vswitch.model.bfd_monitor import Config, InterfaceSession
 
 MAX_SESSIONS = 100
 """The maximum number of BFD sessions that run in one `tick`."""
-SLACK_PER_SESSION_S, MAX_SLACK_S, SLACK_SHARE = 0.00005, 0.025, 0.05
-_LACP_ADDRESS, _LACP_TYPE = lacp.ADDRESS.to_bytes(6), lacp.TYPE.to_bytes(2)
+SLACK_PER_SESSION_S = 0.00005
+MAX_SLACK_S = 0.025
+SLACK_SHARE = 0.05
+_LACP_ADDRESS = lacp.ADDRESS.to_bytes(6)
+_LACP_TYPE = lacp.TYPE.to_bytes(2)
 
 BondKey: TypeAlias = tuple[str, str]
 """The names of a bridge and of a `Port` row."""
@@ -163,10 +166,12 @@ class LinkSessions:
     def adopt(self, state: State, *, is_copy: bool = False) -> None:
         """Add or replace a session, for example with its state from another process. A copy is not scheduled until `resume`."""
         if isinstance(state, InterfaceSession):
-            self.bfd[state.name], self.changed_bfd[state.name] = state, None
+            self.bfd[state.name] = state
+            self.changed_bfd[state.name] = None
             self._plan(state.name, NEVER if is_copy else 0.0)
         else:
-            self.lacp[state.settings.key], self.changed_lacp[state.settings.key] = state, None
+            self.lacp[state.settings.key] = state
+            self.changed_lacp[state.settings.key] = None
             self._lacp_at = 0.0
             self._index_members()
 
@@ -200,7 +205,8 @@ class LinkSessions:
         while self._overdue_bfd:
             self._plan(self._overdue_bfd.pop(), 0.0)
         if self._has_overdue_lacp:
-            self._has_overdue_lacp, self._lacp_at = False, 0.0
+            self._has_overdue_lacp = False
+            self._lacp_at = 0.0
 
     def tick(self, now: float) -> None:
         if now >= self._lacp_at:
@@ -246,9 +252,11 @@ class LinkSessions:
             state = InterfaceSession(wanted.name, wanted.config, session, busy_at=now, seen=wanted.rx_packets)
         state.version, state.mac, state.bridge, state.override = wanted.version, wanted.mac, wanted.bridge, wanted.override
         if state.is_on_standby != wanted.is_on_standby:
-            state.is_on_standby, state.session.next_at = wanted.is_on_standby, now
+            state.is_on_standby = wanted.is_on_standby
+            state.session.next_at = now
         state.configure(wanted.config, now)
-        self.bfd[state.name], self.changed_bfd[state.name] = state, None
+        self.bfd[state.name] = state
+        self.changed_bfd[state.name] = None
         self._follow_bfd(state, now)
 
     def _run_bfd(self, state: InterfaceSession, now: float) -> None:
@@ -261,14 +269,16 @@ class LinkSessions:
 
     def _follow_bfd(self, state: InterfaceSession, now: float) -> None:
         """Record what has changed in a session, and schedule its next turn."""
-        name, session = state.name, state.session
+        name = state.name
+        session = state.session
         state.update_forwarding(now)
         before, state.logged = state.logged, state.announced
         if before != state.logged:
             self.transitions.append(Transition(name, before, state.logged))
         summary = state.logged, state.flaps, session.remote, session.terms
         if self._summaries.get(name) != summary:
-            self._summaries[name], self.changed_bfd[name] = summary, None
+            self._summaries[name] = summary
+            self.changed_bfd[name] = None
         if session.expires_at > now:
             self._overdue_bfd.discard(name)
         self._plan(name, state.transmit_at if name in self._overdue_bfd else session.due())
@@ -279,7 +289,8 @@ class LinkSessions:
             heappush(self._queue, (at, name))
 
     def _run_lacp(self, now: float) -> None:
-        self._lacp_at, self._has_overdue_lacp = NEVER, False
+        self._lacp_at = NEVER
+        self._has_overdue_lacp = False
         for key, bond in self.lacp.items():
             aggregator = bond.aggregator
             aggregator.tick(now, self.heard_until)
@@ -290,7 +301,8 @@ class LinkSessions:
                 self._lacp_at = min(self._lacp_at, port.transmit_at if is_overdue else port.due())
             summary = [(port.actor, port.partner, port.receive_state) for port in aggregator.ports.values()]
             if self._summaries.get(key) != summary:
-                self._summaries[key], self.changed_lacp[key] = summary, None
+                self._summaries[key] = summary
+                self.changed_lacp[key] = None
 
     def _index_members(self) -> None:
         self.members = {name: key for key, bond in self.lacp.items() for name in bond.settings.links}

@@ -96,8 +96,10 @@ def _follow_sessions(liveness: Liveness) -> None:
     sessions = liveness.sessions
     if not sessions.changed_bfd:
         return
-    changed, transitions = sessions.changed_bfd, sessions.transitions
-    sessions.changed_bfd, sessions.transitions = {}, []
+    changed = sessions.changed_bfd
+    transitions = sessions.transitions
+    sessions.changed_bfd = {}
+    sessions.transitions = []
     if liveness.outbox is None:
         _log(transitions)
     for name in changed:
@@ -238,7 +240,8 @@ def status(monitor: Monitor | None) -> dict[str, str]:
     """The contents of `Interface.bfd_status`; empty without a session."""
     if monitor is None:
         return {}
-    session, (state, diagnostic) = monitor.state.session, monitor.state.announced
+    session = monitor.state.session
+    state, diagnostic = monitor.state.announced
     return {
         "diagnostic": _diagnostic(diagnostic),
         "flap_count": str(monitor.state.flaps),
@@ -259,7 +262,8 @@ def _bool(value: bool) -> str:
 
 def show(monitor: Monitor, now: float) -> str:
     """A session as `bfd/show` prints it."""
-    session, remote = monitor.state.session, monitor.state.session.remote
+    session = monitor.state.session
+    remote = monitor.state.session.remote
     state, diagnostic = monitor.state.announced
 
     def from_now(at: float) -> str:

@@ -21,8 +21,11 @@ HOLD_S = 5.0
 packet.
 """
 
-LEARNED, EXPIRED, EVICTED = counter("mac_learning_learned"), counter("mac_learning_expired"), counter("mac_learning_evicted")
-MOVED, NOT_MOVED = counter("mac_learning_moved"), counter("mac_learning_static_none_move")
+LEARNED = counter("mac_learning_learned")
+EXPIRED = counter("mac_learning_expired")
+EVICTED = counter("mac_learning_evicted")
+MOVED = counter("mac_learning_moved")
+NOT_MOVED = counter("mac_learning_static_none_move")
 
 Key: TypeAlias = tuple[int, int]
 """A VLAN id and a MAC address."""

@@ -64,7 +64,8 @@ def _cost(meter: MeterState, length: int) -> float:
 
 def has_tokens(meter: MeterState, length: int, now: float) -> bool:
     """Whether `admits` would let this packet pass. It changes nothing."""
-    elapsed, cost = max(0.0, now - meter.filled), _cost(meter, length)
+    elapsed = max(0.0, now - meter.filled)
+    cost = _cost(meter, length)
     for bucket in meter.drop_buckets:  # noqa: SIM110 (a generator is slower)
         if bucket.capacity < cost or bucket.tokens + elapsed * bucket.band.rate < cost:
             return False

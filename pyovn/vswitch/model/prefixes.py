@@ -36,7 +36,8 @@ class Prefixes:
         """
         values = self._sorted
         index = bisect(values, absent)
-        below, above = absent ^ values[index - 1], absent ^ values[index % len(values)]
+        below = absent ^ values[index - 1]
+        above = absent ^ values[index % len(values)]
         first_difference = (below if below < above else above).bit_length() - 1
         unread = first_difference - first_difference % self._step
         return self.mask >> unread << unread

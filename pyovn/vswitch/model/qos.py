@@ -13,12 +13,14 @@ from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import QoSConfig, QueueConfig
 from pyovn.vswitch.model.meters import MeterState, make
 
-HTB, NOOP = "linux-htb", "linux-noop"
+HTB = "linux-htb"
+NOOP = "linux-noop"
 TYPES = (HTB, NOOP)
 """The supported values of `QoS.type`."""
 MAX_QUEUES = 0xF000
 
-_DEFAULT_BURST_KBIT, _DEFAULT_BURST_KPKTS = 8000, 16
+_DEFAULT_BURST_KBIT = 8000
+_DEFAULT_BURST_KPKTS = 16
 
 
 class Queue(NamedTuple):

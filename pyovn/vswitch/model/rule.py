@@ -56,7 +56,8 @@ class Visibility:
     stays: bool
 
 
-IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible=False, stays=False)
+IN_EFFECT = Visibility(is_visible=True, stays=True)
+GONE = Visibility(is_visible=False, stays=False)
 
 
 @final

@@ -33,7 +33,8 @@ def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[.
         names[f"rules{number}"] = subtable.rules
         names |= {f"stage{number}_{place}": keys for place, keys in enumerate(subtable.stage_keys)}
         for at, prefixes in subtable.prefixes.items():
-            names[f"values{number}_{at}"], names[f"prefix{number}_{at}"] = prefixes.counts, prefixes.distinguishing_bits
+            names[f"values{number}_{at}"] = prefixes.counts
+            names[f"prefix{number}_{at}"] = prefixes.distinguishing_bits
     # `exec` is safe here, because the source contains only this module's own text and numbers.
     exec(_code(tuple((subtable.stages, subtable.max_priority) for subtable in subtables)), names)
     search = names.pop("search")
@@ -59,14 +60,16 @@ def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
 
 def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
     """Generate one `if`/`elif` chain for a subtable. Each condition rules the packet out, and `else` handles the matching flows."""
-    keyword, bits = "if", 0
+    keyword = "if"
+    bits = 0
     terms: Terms = ()
     for place, stage in enumerate(stages):
         for at, mask in stage.tracked:
             yield f"{keyword} {_value(at, mask)} not in values{number}_{at}:"
             yield f"    bits |= {bits:#x} | prefix{number}_{at}({_value(at, mask)}) << {SHIFTS[at]}"
             keyword = "elif"
-        terms, bits = terms + stage.terms, stage.bits
+        terms = terms + stage.terms
+        bits = stage.bits
         key = f"({''.join(_value(at, mask) + ', ' for at, mask in terms)})"
         is_last = place == len(stages) - 1
         yield f"{keyword} (found := rules{number}.get({key})) is None:" if is_last else f"{keyword} {key} not in stage{number}_{place}:"

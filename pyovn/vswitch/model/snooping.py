@@ -13,7 +13,8 @@ from pyovn.vswitch.model.port import BridgePort
 ROUTER_IDLE_S = 180.0
 ROUTERS = 0
 """The group under which the ports with routers are kept."""
-LEARNED, EXPIRED = counter("mcast_snooping_learned"), counter("mcast_snooping_expired")
+LEARNED = counter("mcast_snooping_learned")
+EXPIRED = counter("mcast_snooping_expired")
 
 Group: TypeAlias = tuple[int, int]
 """A VLAN id, and an IPv4 or IPv6 address."""
@@ -91,7 +92,8 @@ class Snooping:
     routers: GroupTable = field(default_factory=GroupTable)
 
     def learn(self, vlan: int, port: BridgePort, message: Membership, now: float) -> list[Group]:
-        seen, limit = Seen(now, message.version), self.config.groups_per_port
+        seen = Seen(now, message.version)
+        limit = self.config.groups_per_port
         changed = self.routers.add((vlan, ROUTERS), port, seen, limit) if message.is_from_router else []
         for address in message.leaves:
             changed += self.listeners.remove((vlan, address), port)

@@ -149,7 +149,8 @@ def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], d
     by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
     for at, mask in zip(*shape):
         by_stage[1 if at in _LAYER2 else 2 if at in _LAYER3 else 3 if at in _LAYER4 else 0][at] = mask
-    stages, read = [], dict[int, int]()
+    stages = []
+    read = dict[int, int]()
     for masks in [masks for masks in by_stage if masks] or [{}]:
         read |= masks
         tracked = tuple((at, masks[at]) for at in _PREFIX_STEPS if at in masks)

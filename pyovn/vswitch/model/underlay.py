@@ -125,10 +125,12 @@ def send(underlay: Underlay, datagram: Udp, now: float) -> tuple[str, bytes] | N
         return None
     if mac is None:
         return route.device, _neighbor_request(own, local, hop)
-    payload, protocol = datagram.payload, GRE
+    payload = datagram.payload
+    protocol = GRE
     if datagram.port:
         source = underlay.sources[datagram.source % len(underlay.sources)] if underlay.sources else datagram.source
-        payload, protocol = udp.build(udp.Udp(source, datagram.port, payload), int(local), int(remote)), ipv4.UDP
+        payload = udp.build(udp.Udp(source, datagram.port, payload), int(local), int(remote))
+        protocol = ipv4.UDP
         payload = payload if datagram.checksum else payload[:6] + bytes(2) + payload[8:]
     if datagram.family == 4:
         packet = ipv4.Ipv4(int(local), int(remote), protocol, payload, datagram.ttl, datagram.tos, fragment=DO_NOT_FRAGMENT)
@@ -190,7 +192,8 @@ def _snoop_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) 
     if message.type not in (icmp6.NEIGHBOR_ADVERT, icmp6.NEIGHBOR_SOLICIT):
         return None
     solicitation = icmp6.parse_neighbor(message.payload)
-    target, links = IPv6Address(solicitation.target), {kind: int.from_bytes(link[:6], "big") for kind, link in solicitation.options}
+    target = IPv6Address(solicitation.target)
+    links = {kind: int.from_bytes(link[:6], "big") for kind, link in solicitation.options}
     if message.type == icmp6.NEIGHBOR_ADVERT:
         if links.get(icmp6.TARGET_LINK):
             learn_neighbor(underlay, device, target, links[icmp6.TARGET_LINK], now)

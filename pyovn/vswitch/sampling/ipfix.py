@@ -13,7 +13,9 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, 
 from pyovn.vswitch.datapath.actions import FlowSample
 from pyovn.vswitch.effects import Export
 
-VERSION, TEMPLATE_SET, FIRST_TEMPLATE = 10, 2, 256
+VERSION = 10
+TEMPLATE_SET = 2
+FIRST_TEMPLATE = 256
 WHOLE_BRIDGE = -1
 """Stands for `Bridge.ipfix` among the ids of collector sets."""
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
@@ -28,7 +30,8 @@ Element: TypeAlias = tuple[int, int]
 _COUNTERS = (158, 4), (159, 4), (2, 8), (352, 8), (136, 1)
 """flowStartDeltaMicroseconds, flowEndDeltaMicroseconds, packetDeltaCount, layer2OctetDeltaCount, flowEndReason."""
 _OCTET_DELTA_COUNT = 1, 8
-_HEADER, _SET = struct.Struct(">HHIII"), struct.Struct(">HH")
+_HEADER = struct.Struct(">HHIII")
+_SET = struct.Struct(">HH")
 
 
 class BridgeSampling(NamedTuple):
@@ -104,7 +107,8 @@ class Exporter:
         if key not in self.records:
             self.records[key] = Record(now, now)
             self.flows += 1
-        record, kind = self.records[key], flow[slot.ETH_TYPE] if flow[slot.ETH_TYPE] in self.sampled else 0
+        record = self.records[key]
+        kind = flow[slot.ETH_TYPE] if flow[slot.ETH_TYPE] in self.sampled else 0
         record.last = now
         record.packets += 1 / probability
         record.frame_bytes += len(frame) / probability
@@ -137,7 +141,8 @@ class Exporter:
         counters = dict(zip(_COUNTERS, (*ages, round(record.packets), round(record.frame_bytes), reason)))
         counters |= {_OCTET_DELTA_COUNT: round(record.ip_bytes)} if record.ip_bytes else {}
         elements = (*key.elements, *counters)
-        number, sets = self._templates.setdefault(elements, FIRST_TEMPLATE + len(self._templates)), b""
+        number = self._templates.setdefault(elements, FIRST_TEMPLATE + len(self._templates))
+        sets = b""
         if domain.templates_at.get(number, now) <= now:
             domain.templates_at[number] = now + self.settings.template_interval_s
             sets = _set(TEMPLATE_SET, b"".join(_SET.pack(*pair) for pair in ((number, len(elements)), *elements)))

@@ -23,7 +23,8 @@ BURST_EVERY_S = 0.5
 """The refill interval of a sender's meter. It is refilled in bursts, because waking ovs-vswitchd costs several times as much as a
 sample. The host's meter fills steadily, so that quiet ports find tokens between the bursts.
 """
-MAX_OBSERVERS, MAX_WAITING = 16, 2000
+MAX_OBSERVERS = 16
+MAX_WAITING = 2000
 MAX_METERS = 1000
 """The maximum number of meters. Beyond it, new senders share their port's meter."""
 LEASE_S = 10.0
@@ -57,7 +58,8 @@ class Observers:
         """
         own: tuple[object, ...] = (port, is_drop, sender, source)
         if own not in self._meters and len(self._meters) >= MAX_METERS:
-            own, source = (port, is_drop, (), None), None
+            own = (port, is_drop, (), None)
+            source = None
         shared = [] if source is None else [((port, is_drop, sender), SHARED_RATE, 0.0)]
         chain = [(own, PORT_RATE, BURST_EVERY_S), *shared, ((None, is_drop), HOST_RATE, 0.0)]
         for key, rate, step_s in chain:

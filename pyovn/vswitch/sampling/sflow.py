@@ -26,12 +26,20 @@ MAX_HEADER = 1024
 POLLED_AT_ONCE = 64
 FIRST_SUB_AGENT = 1000
 
-_FLOW_SAMPLE, _COUNTER_SAMPLE = 1, 2
-_RAW_HEADER, _SWITCH, _INTERFACE, _OPENFLOW_PORT, _PORT_NAME = 1, 1001, 1, 1004, 1005
+_FLOW_SAMPLE = 1
+_COUNTER_SAMPLE = 2
+_RAW_HEADER = 1
+_SWITCH = 1001
+_INTERFACE = 1
+_OPENFLOW_PORT = 1004
+_PORT_NAME = 1005
 _TUNNEL_ENDS = {4: 1023, 6: 1025}
 _TUNNEL_KEY = 1029
 """The formats of the records about an egress tunnel. The format after each is for an ingress tunnel."""
-_ETHERNET, _ETHERNET_CSMACD, _FCS_BYTES, _GRE = 1, 6, 4, 47
+_ETHERNET = 1
+_ETHERNET_CSMACD = 6
+_FCS_BYTES = 4
+_GRE = 47
 _PHYSICAL_ENTITY = 2 << 24
 _DISCARDED, _SEVERAL = 1 << 30 | 256, 2 << 30
 """Values of a sample's output. A number of ports is added to the latter."""
@@ -54,7 +62,10 @@ class Agent:
     """The agent of one bridge. `number` tells the bridges of a host apart. `lost` is the datapath's count of lost upcalls."""
 
     def __init__(self, settings: Settings, number: int, now: float, lost: int) -> None:
-        self.settings, self.number, self._began, self._lost_before = settings, number, now, lost
+        self.settings = settings
+        self.number = number
+        self._began = now
+        self._lost_before = lost
         self._samples: list[bytes] = []
         self._send_at = NEVER
         self._poll_at = now + 1 if settings.polling_s else NEVER
@@ -73,7 +84,9 @@ class Agent:
     def count(self, sample: SflowSample, flow: PacketFields, frame: bytes, now: float, lost: int) -> list[Export]:
         """Report a sampled frame, whose tunnel metadata is in `flow`. Returns the datagrams to send now."""
         self._packets += 1
-        header, tag, rate = frame[: self.settings.header], parse_flow(frame)[slot.VLAN_TCI], self.settings.sampling
+        header = frame[: self.settings.header]
+        tag = parse_flow(frame)[slot.VLAN_TCI]
+        rate = self.settings.sampling
         out_tag = tag if sample.out_tag is None else sample.out_tag
         records = [
             _record(_RAW_HEADER, _words(_ETHERNET, len(frame) + _FCS_BYTES, _FCS_BYTES) + _opaque(header)),
@@ -92,7 +105,8 @@ class Agent:
             self._unpolled = [port for port in ports if port.ifindex]
             self._polls = Counter({port.ifindex: self._polls[port.ifindex] for port in self._unpolled})
         sent: list[Export] = []
-        some, self._unpolled = self._unpolled[:POLLED_AT_ONCE], self._unpolled[POLLED_AT_ONCE:]
+        some = self._unpolled[:POLLED_AT_ONCE]
+        self._unpolled = self._unpolled[POLLED_AT_ONCE:]
         for port in some:
             self._polls[port.ifindex] += 1
             sent += self._add(_record(_COUNTER_SAMPLE, _words(self._polls[port.ifindex], port.ifindex) + _counters(port, datapath_id)), now)
@@ -110,7 +124,8 @@ class Agent:
             return []
         self._datagrams += 1
         rest = _words(self.number - FIRST_SUB_AGENT, self._datagrams, int(1000 * (now - self._began))) + _list(self._samples)
-        self._samples, self._send_at = [], NEVER
+        self._samples = []
+        self._send_at = NEVER
         agent = AgentAddress(self.settings.agent, self.settings.targets[0][0])
         return [Export(address, port, rest, agent) for address, port in self.settings.targets]
 
@@ -161,7 +176,8 @@ def _tunnels(sample: SflowSample, flow: PacketFields) -> Iterator[bytes]:
 def _tunnel(port: BridgePort, ends: tuple[int, int, int], key: int, *, is_ingress: bool) -> Iterator[bytes]:
     """The records of a tunnel's outer headers. `ends` are their IP version, source and destination."""
     version, source, destination = ends
-    size, udp_port = 4 if version == 4 else 16, 0 if port.tunnel is None else port.tunnel.port
+    size = 4 if version == 4 else 16
+    udp_port = 0 if port.tunnel is None else port.tunnel.port
     addresses = source.to_bytes(size) + destination.to_bytes(size)
     yield _record(_TUNNEL_ENDS[version] + is_ingress, _words(0, UDP if udp_port else _GRE) + addresses + _words(0, udp_port, 0, 0))
     yield _record(_TUNNEL_KEY + is_ingress, _words(key))
@@ -170,7 +186,8 @@ def _tunnel(port: BridgePort, ends: tuple[int, int, int], key: int, *, is_ingres
 def _counters(port: BridgePort, datapath_id: int) -> bytes:
     """Multicast and broadcast packets count as unicast, because the switch does not tell them apart."""
     speed = 1000 * port.modes.current_speed_kbps
-    direction, status = _FULL_DUPLEX if speed else 0, port.admin_up | port.up << 1
+    direction = _FULL_DUPLEX if speed else 0
+    status = port.admin_up | port.up << 1
     interface = _words(port.ifindex, _ETHERNET_CSMACD) + pack(">Q", speed) + _words(direction, status)
     interface += pack(">Q", port.rx_bytes) + _words(port.rx_packets, _UNKNOWN, _UNKNOWN, port.rx_dropped, port.rx_errors, _UNKNOWN)
     interface += pack(">Q", port.tx_bytes) + _words(port.tx_packets, _UNKNOWN, _UNKNOWN, port.tx_dropped, _UNKNOWN, 0)

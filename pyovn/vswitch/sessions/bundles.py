@@ -101,7 +101,8 @@ def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
 def _control(call: Call, message: of.BundleControl) -> Steps:
     """Open, close, commit or discard a bundle. If the request is refused, the bundle is discarded."""
     call.refuse_secondary()
-    number, kind = message.bundle_id, message.kind
+    number = message.bundle_id
+    kind = message.kind
     if kind % 2:
         raise OpenFlowError(Fault.OFPBFC_BAD_TYPE, "the bundle control type is a reply, but a switch accepts only requests")
     bundle = call.session.bundles.pop(number, None)

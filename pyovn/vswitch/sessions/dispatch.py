@@ -36,7 +36,8 @@ HANDLERS: Handlers = {
 
 def serve(agent: Agent, now: float) -> bool:
     """Process the messages of all sessions, each for one share of time; returns whether anything was received or sent."""
-    busy, agent.now = agent.is_behind, now
+    busy = agent.is_behind
+    agent.now = now
     long_request = agent.request
     for bridge in agent.ofproto.bridges.values():
         if agent.request is None and (bridge.journal or bridge.unused or bridge.with_thresholds):
@@ -84,8 +85,10 @@ def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
 
 
 def _take_turn(agent: Agent, session: Session) -> None:
-    bridge, budget = agent.ofproto.bridges.get(session.bridge), agent.ofproto.budget
-    deadline, packet_outs = budget.deadline(), 0
+    bridge = agent.ofproto.bridges.get(session.bridge)
+    budget = agent.ofproto.budget
+    deadline = budget.deadline()
+    packet_outs = 0
     while queue := agent.next_queue(session):
         if queue is session.waiting and _must_wait(agent, session):
             return
@@ -113,7 +116,8 @@ def _must_wait(agent: Agent, session: Session) -> bool:
     A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request waits until the
     counters are read.
     """
-    ofproto, kind = agent.ofproto, type(session.waiting[0][1])
+    ofproto = agent.ofproto
+    kind = type(session.waiting[0][1])
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None
     elif kind in (of.BarrierRequest, bundles.Committed) and _has_pending_changes(ofproto, session):

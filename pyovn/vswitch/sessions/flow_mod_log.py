@@ -42,4 +42,6 @@ class FlowModLog:
             counts = {word: sum(self.commands[command] for command in commands) for word, commands in _WORDS.items()}
             parts = ", ".join(f"{count} {word}" for word, count in counts.items() if count)
             log.info("%s: %d flow_mods in the last %d s (%s)", name, self.commands.total(), now - self.since, parts)
-            self.commands, self.due, self.quiet_until = Counter(), NEVER, now + INTERVAL_S
+            self.commands = Counter()
+            self.due = NEVER
+            self.quiet_until = now + INTERVAL_S

@@ -22,7 +22,8 @@ from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select
 
-PAUSED, RESUMED = counter("ofmonitor_pause"), counter("ofmonitor_resume")
+PAUSED = counter("ofmonitor_pause")
+RESUMED = counter("ofmonitor_resume")
 
 UPDATES_AT_ONCE = 100
 """The maximum number of flow updates in one message."""
@@ -31,7 +32,8 @@ _FLAGS = {of.FlowEvent.ADDED: of.MonitorFlag.ADD, of.FlowEvent.DELETED: of.Monit
 
 
 def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
-    monitors, initial = call.session.monitors.copy(), dict[Rule, int]()
+    monitors = call.session.monitors.copy()
+    initial = dict[Rule, int]()
     for monitor in message.monitors:
         if monitor.command is not of.MonitorCommand.ADD:
             _remove(monitors, monitor.monitor_id)
@@ -40,7 +42,8 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
         if monitor.command is not of.MonitorCommand.DELETE:
             monitors[monitor.monitor_id] = monitor
             yield from _find_initial(call, monitor, initial)
-    call.session.monitors, call.bridge.is_monitored = monitors, True
+    call.session.monitors = monitors
+    call.bridge.is_monitored = True
     updates = (_update(FlowChange(of.FlowEvent.INITIAL, rule), flags) for rule, flags in initial.items())
     for left in range(len(initial) or 1, 0, -UPDATES_AT_ONCE):
         call.reply(of.FlowMonitorReply(tuple(islice(updates, UPDATES_AT_ONCE)), left > UPDATES_AT_ONCE))
@@ -76,7 +79,8 @@ def _sees(monitor: of.FlowMonitor, change: FlowChange) -> bool:
 
 def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None) -> None:
     """Report the changes that match the session's monitors. `own_xid` is the xid of the session's own request, if that caused them."""
-    updates, abbreviation = [], []
+    updates = []
+    abbreviation = []
     for change in changes if session.monitors else ():
         flags = reduce(or_, (monitor.flags for monitor in session.monitors.values() if _sees(monitor, change)), 0)
         if flags and session.held is not None:

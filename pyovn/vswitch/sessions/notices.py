@@ -29,7 +29,9 @@ MAX_WAITING = 16
 MAX_RELEASED, MAX_FLUSHED = 8, 200
 """The maximum number of held packet-ins that are sent in one iteration, and before the reply to a barrier."""
 
-OVERFLOW, UNSENT, PORT_UPDATES = counter("packet_in_overflow"), counter("connmgr_async_unsent"), counter("ofproto_update_port")
+OVERFLOW = counter("packet_in_overflow")
+UNSENT = counter("connmgr_async_unsent")
+PORT_UPDATES = counter("ofproto_update_port")
 
 
 def _is_subscribed(session: Session, masks: tuple[int, int], reason: int) -> bool:
@@ -116,7 +118,8 @@ def _has_room(agent: Agent, session: Session) -> bool:
 
 def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.PortReason) -> None:
     """Report that a port was added, removed or changed. As in Open vSwitch, a new port becomes live in a second message."""
-    old, new = port.announced, describe_port(port)
+    old = port.announced
+    new = describe_port(port)
     if reason is of.PortReason.MODIFY and old in (None, new):
         return
     PORT_UPDATES.count += 1
@@ -176,7 +179,8 @@ def _send_vacancy_event(agent: Agent, bridge: Bridge, number: int) -> None:
     """Send a vacancy event if one is due. VACANCY_DOWN and VACANCY_UP alternate (OpenFlow 1.4, 7.3.3)."""
     table = bridge.tables[number]
     assert table.thresholds is not None
-    event, is_down = table.next_event, table.next_event is of.TableReason.VACANCY_DOWN
+    event = table.next_event
+    is_down = table.next_event is of.TableReason.VACANCY_DOWN
     if table.vacancy < table.thresholds[0] if is_down else table.vacancy > table.thresholds[1]:
         table.next_event = of.TableReason.VACANCY_UP if is_down else of.TableReason.VACANCY_DOWN
         for session in agent.sessions_of(bridge):

@@ -26,7 +26,9 @@ DEFAULT_MISS_SEND_LEN = 128
 def begin(session: Session) -> None:
     """Reset a session to the default settings after its connection was established."""
     session.epoch = session.channel.epoch
-    session.role, session.controller_id, session.held = of.Role.EQUAL, 0, None
+    session.role = of.Role.EQUAL
+    session.controller_id = 0
+    session.held = None
     session.miss_send_len = 0 if session.service else DEFAULT_MISS_SEND_LEN
     session.async_config = DEFAULT_ASYNC
     for pending in (session.bundles, session.waiting, session.resumed, session.packet_ins, session.monitors, session.table_features):

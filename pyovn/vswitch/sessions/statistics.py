@@ -22,7 +22,8 @@ from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, last
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import select
 
-QUEUE_REQUESTS, METERS_READ = counter("ofproto_queue_req"), counter("dpif_meter_get")
+QUEUE_REQUESTS = counter("ofproto_queue_req")
+METERS_READ = counter("dpif_meter_get")
 
 AT_ONCE = 100
 """The number of flows per reply message, chosen so that a message stays below 64 KiB."""
@@ -82,7 +83,9 @@ def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
     packets = length = flows = 0
     for rule in _selected(call.bridge, message):
         if rule is not None:
-            packets, length, flows = packets + rule.packets, length + rule.bytes, flows + 1
+            packets = packets + rule.packets
+            length = length + rule.bytes
+            flows = flows + 1
         yield
     call.reply(of.AggregateReply(packets, length, flows, message.is_plain))
 

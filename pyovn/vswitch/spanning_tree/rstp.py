@@ -36,7 +36,9 @@ class Rstp(RstpBridge):
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
         """Apply new settings (17.13). If the protocol version changes, all ports are reinitialized."""
         before = self.ports if settings.rstp_version == self.settings.rstp_version else {}
-        self.settings, self.ports, self.reselect = settings, {}, True
+        self.settings = settings
+        self.ports = {}
+        self.reselect = True
         for name, wanted in ports.items():
             port = self.ports[name] = before.get(name) or self._begin(name, wanted)
             port.mcheck |= wanted.mcheck and not port.settings.mcheck

@@ -15,7 +15,9 @@ def port_receive(port: RstpPort, message: Bpdu) -> None:
     """The state RECEIVE of the Port Receive machine."""
     port.rcvd_rstp |= message.type == bpdu.RST
     port.rcvd_stp |= message.type != bpdu.RST
-    port.oper_edge, port.rcvd_msg, port.edge_delay_while = False, message, MIGRATE_TIME
+    port.oper_edge = False
+    port.rcvd_msg = message
+    port.edge_delay_while = MIGRATE_TIME
 
 
 def port_protocol_migration(bridge: RstpBridge, port: RstpPort) -> bool:
@@ -25,12 +27,15 @@ def port_protocol_migration(bridge: RstpBridge, port: RstpPort) -> bool:
         if is_reset or (bridge.settings.rstp_version and not port.send_rstp and port.rcvd_rstp):
             port.migration, port.mcheck, port.send_rstp = Migration.CHECKING_RSTP, False, bridge.settings.rstp_version
         elif port.send_rstp and port.rcvd_stp:
-            port.migration, port.send_rstp = Migration.SELECTING_STP, False
+            port.migration = Migration.SELECTING_STP
+            port.send_rstp = False
         else:
             return False
         port.mdelay_while = MIGRATE_TIME
     elif not port.mdelay_while or (port.migration is Migration.SELECTING_STP and is_reset):
-        port.migration, port.rcvd_rstp, port.rcvd_stp = Migration.SENSING, False, False
+        port.migration = Migration.SENSING
+        port.rcvd_rstp = False
+        port.rcvd_stp = False
     elif not port.settings.port_enabled and port.mdelay_while != MIGRATE_TIME:
         port.mdelay_while = MIGRATE_TIME
     else:
@@ -54,16 +59,20 @@ def port_information(bridge: RstpBridge, port: RstpPort) -> bool:
         if port.info_is is InfoIs.DISABLED:
             return False
         port.proposing = port.proposed = port.agree = port.agreed = port.disputed = False
-        port.info_is, port.rcvd_info_while, bridge.reselect = InfoIs.DISABLED, 0, True
+        port.info_is = InfoIs.DISABLED
+        port.rcvd_info_while = 0
+        bridge.reselect = True
     elif port.info_is is InfoIs.DISABLED:
-        port.info_is, bridge.reselect = InfoIs.AGED, True
+        port.info_is = InfoIs.AGED
+        bridge.reselect = True
     elif port.updt_info:
         _update(port)
     elif port.rcvd_msg is not None:
         _receive(bridge, port, port.rcvd_msg)
         port.rcvd_msg = None
     elif port.info_is is InfoIs.RECEIVED and not port.rcvd_info_while:
-        port.info_is, bridge.reselect = InfoIs.AGED, True
+        port.info_is = InfoIs.AGED
+        bridge.reselect = True
     else:
         return False
     return True
@@ -73,8 +82,11 @@ def _update(port: RstpPort) -> None:
     port.proposing = port.proposed = False
     port.agreed &= port.info_is is InfoIs.MINE and port.designated_priority <= port.port_priority
     port.synced &= port.agreed
-    port.port_priority, port.port_times = port.designated_priority, port.designated_times
-    port.updt_info, port.info_is, port.new_info = False, InfoIs.MINE, True
+    port.port_priority = port.designated_priority
+    port.port_times = port.designated_times
+    port.updt_info = False
+    port.info_is = InfoIs.MINE
+    port.new_info = True
 
 
 def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
@@ -87,7 +99,8 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
     elif role == bpdu.DESIGNATED:
         # INFERIOR_DESIGNATED: if the neighbor is learning, it does not receive this port's better BPDUs, so raise a dispute.
         if message.flags & bpdu.LEARNING:
-            port.disputed, port.agreed = True, False
+            port.disputed = True
+            port.agreed = False
     elif role and message.priority >= port.port_priority:
         # NOT_DESIGNATED
         port.agreed = bridge.settings.rstp_version and port.settings.point_to_point and _is_agreement(port, message)
@@ -115,7 +128,10 @@ def _superior_or_repeated_designated(bridge: RstpBridge, port: RstpPort, message
     if (message.priority, times) != (port.port_priority, port.port_times):
         port.agreed = port.proposing = False
         port.agree &= port.info_is is InfoIs.RECEIVED and message.priority <= port.port_priority
-        port.port_priority, port.port_times, port.info_is, bridge.reselect = message.priority, times, InfoIs.RECEIVED, True
+        port.port_priority = message.priority
+        port.port_times = times
+        port.info_is = InfoIs.RECEIVED
+        bridge.reselect = True
     port.proposed |= bool(message.flags & bpdu.PROPOSAL)
     _set_tc_flags(port, message)
     port.rcvd_info_while = 3 * times.hello_time if times.message_age + 1 <= times.max_age else 0
@@ -128,7 +144,8 @@ def _set_tc_flags(port: RstpPort, message: Bpdu) -> None:
 
 def port_role_selection(bridge: RstpBridge) -> None:
     """updtRolesTree(): chooses the root port, and from that the roles of the others."""
-    own, times = bridge.settings.bridge_id, bridge.settings.times
+    own = bridge.settings.bridge_id
+    times = bridge.settings.times
     paths: list[tuple[PriorityVector, int, str | None]] = [(PriorityVector(own, 0, own), 0, None)]
     for port in bridge.ports.values():
         if port.info_is is InfoIs.RECEIVED and not _is_own(bridge, port):
@@ -137,11 +154,13 @@ def port_role_selection(bridge: RstpBridge) -> None:
     before = bridge.root_priority
     bridge.root_priority, _, bridge.root_port = min(paths)
     if before[:2] < bridge.root_priority[:2]:
-        bridge.setbacks, bridge.setback_while = bridge.setbacks + 1, SETBACK_TIME
+        bridge.setbacks = bridge.setbacks + 1
+        bridge.setback_while = SETBACK_TIME
     if bridge.root_port is not None:
         times = bridge.ports[bridge.root_port].port_times
         times = times._replace(message_age=times.message_age + 1)
-    bridge.root_times, bridge.reselect = times, False
+    bridge.root_times = times
+    bridge.reselect = False
     for port in bridge.ports.values():
         port.designated_priority = bridge.root_priority._replace(bridge=own, port=port.settings.port_id)
         port.designated_times = times._replace(hello_time=bridge.settings.times.hello_time)

@@ -26,7 +26,11 @@ def _rest(port: RstpPort, fd_while: float) -> bool:
     """Enter DISABLED_PORT or ALTERNATE_PORT, the states in which a discarding port stays. Returns whether anything changed."""
     if port.fd_while == fd_while and port.synced and not (port.sync or port.re_root or port.rr_while):
         return False
-    port.fd_while, port.synced, port.rr_while, port.sync, port.re_root = fd_while, True, 0, False, False
+    port.fd_while = fd_while
+    port.synced = True
+    port.rr_while = 0
+    port.sync = False
+    port.re_root = False
     return True
 
 
@@ -36,7 +40,9 @@ def _answer_proposal(bridge: RstpBridge, port: RstpPort) -> bool:
         for each in bridge.ports.values():
             each.sync = True
     elif port.proposed or (not port.agree and _all_synced(bridge)):  # ROOT_AGREED, ALTERNATE_AGREED
-        port.sync, port.agree, port.new_info = False, True, True
+        port.sync = False
+        port.agree = True
+        port.new_info = True
     else:
         return False
     port.proposed = False
@@ -79,7 +85,9 @@ def _designated_port(bridge: RstpBridge, port: RstpPort) -> bool:
         port.proposing = port.new_info = True
         port.edge_delay_while = MIGRATE_TIME if port.settings.point_to_point else port.designated_times.max_age
     elif port.sync if port.synced else not port.learn or port.agreed or port.oper_edge:  # DESIGNATED_SYNCED
-        port.rr_while, port.synced, port.sync = 0, True, False
+        port.rr_while = 0
+        port.synced = True
+        port.sync = False
     elif port.re_root and not port.rr_while:  # DESIGNATED_RETIRED
         port.re_root = False
     elif (must_wait or port.disputed) and port.learn and not port.oper_edge:  # DESIGNATED_DISCARD

@@ -30,10 +30,13 @@ def _learning(bridge: RstpBridge, port: RstpPort, *, is_in_tree: bool) -> bool:
     if is_in_tree and port.forward and not port.oper_edge:  # DETECTED
         _new_tc_while(bridge, port)
         set_tc_prop_tree(bridge, port)
-        port.topology_change, port.new_info = TopologyChange.ACTIVE, True
+        port.topology_change = TopologyChange.ACTIVE
+        port.new_info = True
     elif not is_in_tree and not port.learn:
         bridge.effects.append(Flush(port.name))
-        port.topology_change, port.tc_while, port.tc_ack = TopologyChange.INACTIVE, 0, False
+        port.topology_change = TopologyChange.INACTIVE
+        port.tc_while = 0
+        port.tc_ack = False
     else:
         return False
     return True
@@ -51,7 +54,8 @@ def _active(bridge: RstpBridge, port: RstpPort) -> bool:
         bridge.effects.append(Flush(port.name))
         port.tc_prop = False
     elif port.rcvd_tc_ack:  # ACKNOWLEDGED
-        port.tc_while, port.rcvd_tc_ack = 0, False
+        port.tc_while = 0
+        port.rcvd_tc_ack = False
     else:
         return False
     return True
@@ -72,7 +76,8 @@ def _new_tc_while(bridge: RstpBridge, port: RstpPort) -> None:
 def port_transmit(bridge: RstpBridge, port: RstpPort) -> None:
     """The Port Transmit machine: send a BPDU if one is due. It runs after the other machines have settled."""
     if not port.settings.port_enabled:  # TRANSMIT_INIT
-        port.new_info, port.tx_count = True, 0
+        port.new_info = True
+        port.tx_count = 0
         return
     if not port.hello_when:  # TRANSMIT_PERIODIC
         port.new_info |= port.role is Role.DESIGNATED or (port.role is Role.ROOT and bool(port.tc_while))

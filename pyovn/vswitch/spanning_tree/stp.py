@@ -71,7 +71,8 @@ class Stp:
             if port is None or not wanted.port_enabled or port.state is State.DISABLED:
                 port = StpPort(name, wanted, PriorityVector(), State.BLOCKING if wanted.port_enabled else State.DISABLED)
                 designated.append(port)
-            port.settings, self.ports[name] = wanted, port
+            port.settings = wanted
+            self.ports[name] = port
         for port in designated:
             self._become_designated_port(port)
         self._update()
@@ -98,7 +99,9 @@ class Stp:
         """Handle the timers that have expired (8.7.3 to 8.7.8)."""
         self._now = now
         if now >= self._topology_change_timer:
-            self._topology_change_timer, self._topology_change_detected, self._topology_change = NEVER, False, False
+            self._topology_change_timer = NEVER
+            self._topology_change_detected = False
+            self._topology_change = False
         if now >= self._hello_timer:
             self._hello()
         if now >= self._tcn_timer:
@@ -114,7 +117,8 @@ class Stp:
                 self._transmit_config(port)
 
     def due(self) -> float:
-        due, times = min(self._hello_timer, self._tcn_timer, self._topology_change_timer), self.root_times
+        due = min(self._hello_timer, self._tcn_timer, self._topology_change_timer)
+        times = self.root_times
         for port in self.ports.values():
             held = port.held_until if port.config_pending else NEVER
             due = min(due, held, port.originated + times.max_age, port.forward_delay_timer + times.forward_delay)
@@ -129,13 +133,16 @@ class Stp:
             if self._is_designated(port):
                 self._transmit_config(port)
             return
-        port.port_priority, port.originated = config.priority, self._now - config.times.message_age
+        port.port_priority = config.priority
+        port.originated = self._now - config.times.message_age
         self._update()
         if port.name == self.root_port:
-            self.root_times, self._topology_change = config.times, bool(config.flags & bpdu.TOPOLOGY_CHANGE)
+            self.root_times = config.times
+            self._topology_change = bool(config.flags & bpdu.TOPOLOGY_CHANGE)
             self._config_bpdu_generation()
             if config.flags & bpdu.TOPOLOGY_CHANGE_ACK:
-                self._topology_change_detected, self._tcn_timer = False, NEVER
+                self._topology_change_detected = False
+                self._tcn_timer = NEVER
 
     def _supersedes_port_info(self, port: StpPort, offer: PriorityVector) -> bool:
         held = port.port_priority
@@ -148,7 +155,8 @@ class Stp:
         return PriorityVector(self.root_priority.root, self.root_priority.cost, self.settings.bridge_id, port.settings.port_id)
 
     def _become_designated_port(self, port: StpPort) -> None:
-        port.port_priority, port.originated = self._offer(port), NEVER
+        port.port_priority = self._offer(port)
+        port.originated = NEVER
 
     def _update(self) -> None:
         """The procedures Configuration Update and Port State Selection, and the timer changes for a bridge that becomes the root or
@@ -188,18 +196,22 @@ class Stp:
             if port.name != self.root_port and not self._is_designated(port):
                 self._make_blocking(port)
             elif port.state is State.BLOCKING:
-                port.state, port.forward_delay_timer = State.LISTENING, self._now
+                port.state = State.LISTENING
+                port.forward_delay_timer = self._now
 
     def _make_blocking(self, port: StpPort) -> None:
         if port.state in (State.LEARNING, State.FORWARDING):
             self._topology_change_detection()
-        port.state, port.forward_delay_timer = State.BLOCKING, NEVER
+        port.state = State.BLOCKING
+        port.forward_delay_timer = NEVER
 
     def _forward_delay_timer_expiry(self, port: StpPort) -> None:
         if port.state is State.LISTENING:
-            port.state, port.forward_delay_timer = State.LEARNING, self._now
+            port.state = State.LEARNING
+            port.forward_delay_timer = self._now
             return
-        port.state, port.forward_delay_timer = State.FORWARDING, NEVER
+        port.state = State.FORWARDING
+        port.forward_delay_timer = NEVER
         if any(self.role(name) is Role.DESIGNATED for name in self.ports):
             self._topology_change_detection()
 
@@ -227,7 +239,8 @@ class Stp:
             return
         flags = bpdu.TOPOLOGY_CHANGE * self._topology_change | bpdu.TOPOLOGY_CHANGE_ACK * port.topology_change_acknowledge
         self._effects.append(Send(port.name, Bpdu(bpdu.CONFIGURATION, flags, self._offer(port), self.root_times._replace(message_age=age))))
-        port.topology_change_acknowledge, port.held_until = False, self._now + HOLD_TIME
+        port.topology_change_acknowledge = False
+        port.held_until = self._now + HOLD_TIME
 
     def _transmit_tcn(self) -> None:
         assert self.root_port is not None

@@ -77,7 +77,9 @@ def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def _add(transaction: Transaction, command: FlowMod) -> None:
-    table, flags, now = table_of(transaction.bridge, command.table), int(command.flags), transaction.now
+    table = table_of(transaction.bridge, command.table)
+    flags = int(command.flags)
+    now = transaction.now
     rule = Rule(command.table, command.match, command.priority, command.actions, command.cookie, now=now)
     _take_settings(rule, command)
     rule.uses = checked_uses(transaction, command.actions)
@@ -130,7 +132,8 @@ def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
         matched += () if rule is None else (rule,)
         yield
     if not matched and command.may_add and not command.cookie_mask:
-        table, cookie = 0 if command.table == ALL_TABLES else command.table, command.new_cookie or command.cookie
+        table = 0 if command.table == ALL_TABLES else command.table
+        cookie = command.new_cookie or command.cookie
         yield from flow_mod(transaction, replace_value(command, command=FlowCommand.ADD, table=table, cookie=cookie))
         return
     uses = checked_uses(transaction, command.actions)

@@ -43,7 +43,8 @@ def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
         config = replace(command, command=GroupCommand.ADD, buckets=_numbered(command.buckets))
     new = GroupEntry(config, transaction.now)
     if old is not None:
-        new.created, new.tally = old.created, old.tally
+        new.created = old.created
+        new.tally = old.tally
         new.buckets.update((bucket.bucket_id, old.buckets[bucket.bucket_id]) for bucket in config.buckets)
     transaction.groups[command.group_id] = new
 

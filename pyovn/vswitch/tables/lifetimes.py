@@ -67,7 +67,8 @@ def expire_rules(ofproto: Ofproto, now: float) -> Steps:
 
 
 def _expire(transaction: Transaction) -> Steps:
-    ofproto, now = transaction.ofproto, transaction.now
+    ofproto = transaction.ofproto
+    now = transaction.now
     for rule in classifier.taken(list(transaction.bridge.timed)):
         if now < rule.expires:
             ofproto.rules_at = min(ofproto.rules_at, rule.expires)

@@ -144,7 +144,8 @@ class _Writer:
 
     def _commit(self) -> None:
         """Print the fields that have changed."""
-        base, flow = self.base, self.flow
+        base = self.base
+        flow = self.flow
         masks = {at: mask for at, mask in self.written.items() if (base[at] ^ flow[at]) & mask}
         values = {at: flow[at] & mask for at, mask in masks.items()}
         ethernet, *payload = (format_key(key, values, masks) for key in ("eth", *payload_keys(flow)))

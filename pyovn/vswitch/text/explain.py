@@ -107,13 +107,15 @@ def later_passes(actions: Sequence[DpAction], flow: PacketFields, states: Iterat
 def _tracked(op: Ct, then: RecircPoint, flow: PacketFields, given: int | None) -> tuple[str, FrozenState, PacketFields]:
     """The packet as it leaves connection tracking, with the first address and port of a NAT range."""
     flow = _at(then, flow)
-    flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
+    flow[slot.CT_STATE] = ct.TRACKED | (ct.NEW if given is None else given)
+    flow[slot.CT_ZONE] = op.zone
     flow[slot.CT_MARK], flow[slot.CT_LABEL] = op.mark[0] if op.mark else 0, op.label[0] if op.label else 0
     state_text = f"ct_state={masked_flags(flow[slot.CT_STATE], 0xFF, CT_STATES, 0xFF)}"
     title = f"recirc({then.recirc_id:#x}) - resume conntrack with "
     title += "default ct_state=trk|new (use --ct-next to customize)" if given is None else state_text
     if op.nat is not None and op.nat.first:
-        before, side = _ends(flow), op.nat.kind == "dst"
+        before = _ends(flow)
+        side = op.nat.kind == "dst"
         flow[(slot.NW_SRC if flow[slot.ETH_TYPE] == ETH_IPV4 else slot.IPV6_SRC) + side] = op.nat.first
         flow[slot.TP_SRC + side] = op.nat.first_port or flow[slot.TP_SRC + side]
         title += f"\nReplacing src/dst IP/ports to simulate NAT:\n Initial flow: {before}\n Modified flow: {_ends(flow)}"
@@ -129,9 +131,11 @@ def _hashed(then: RecircPoint, basis: int, flow: PacketFields) -> tuple[str, Fro
 
 def _ends(flow: PacketFields) -> str:
     if flow[slot.ETH_TYPE] == ETH_IPV4:
-        source, target = f"nw_src={format_ipv4(flow[slot.NW_SRC])}", f"nw_dst={format_ipv4(flow[slot.NW_DST])}"
+        source = f"nw_src={format_ipv4(flow[slot.NW_SRC])}"
+        target = f"nw_dst={format_ipv4(flow[slot.NW_DST])}"
     else:
-        source, target = f"ipv6_src=[{format_ipv6(flow[slot.IPV6_SRC])}]", f"ipv6_dst=[{format_ipv6(flow[slot.IPV6_DST])}]"
+        source = f"ipv6_src=[{format_ipv6(flow[slot.IPV6_SRC])}]"
+        target = f"ipv6_dst=[{format_ipv6(flow[slot.IPV6_DST])}]"
     return f"{source},tp_src={flow[slot.TP_SRC]},{target},tp_dst={flow[slot.TP_DST]}"
 
 
@@ -144,7 +148,8 @@ def _at(point: RecircPoint, flow: PacketFields) -> PacketFields:
 
 def parse_ct_state(text: str) -> int:
     """Parse a list such as `trk,est`; ValueError for an unknown flag."""
-    bits, words = {name: bit for bit, name in CT_STATES.items()}, set(re.split(r"[,| ]+", text))
+    bits = {name: bit for bit, name in CT_STATES.items()}
+    words = set(re.split(r"[,| ]+", text))
     for word in words - bits.keys():
         raise ValueError(f"{word}: unknown connection tracking state")
     return sum(bits[word] for word in words)
@@ -154,7 +159,8 @@ def _lines(trace_round: Round, words: Words) -> Iterator[str]:
     if trace_round.title:
         yield from ("", RULE, trace_round.title, RULE, "")
     names = words.names_on(trace_round.state.bridge)
-    start, final = flow_text(trace_round.start, names), flow_text(trace_round.xlate.flow.span(0, slot.SLOTS), names)
+    start = flow_text(trace_round.start, names)
+    final = flow_text(trace_round.xlate.flow.span(0, slot.SLOTS), names)
     yield f"Flow: {start}"
     thawed = (
         ["thaw", *(f"    Resuming from table {todo.table}" for todo in trace_round.state.todo[-1:])]
@@ -186,7 +192,8 @@ _BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
 
 def _megaflow(each: Round) -> Match:
     """The match on a trace's `Megaflow:` line: the fields that were read, and those that selected the input port."""
-    start, masks = each.start, [0] * slot.SLOTS
+    start = each.start
+    masks = [0] * slot.SLOTS
     for at, mask in each.xlate.flow.mask():
         masks[at] = mask
     if any(isinstance(op, Output) and op.queue for op in each.megaflow.actions):

@@ -235,7 +235,8 @@ def _keys(text: str) -> Iterator[tuple[str, str]]:
 
 def split_outside(text: str) -> Iterator[str]:
     """Split at commas and spaces outside parentheses."""
-    depth, word = 0, ""
+    depth = 0
+    word = ""
     for letter in text:
         depth += (letter == "(") - (letter == ")")
         if depth == 0 and letter in ", \n":
@@ -273,7 +274,8 @@ _TRANSPORT = {TCP: ("tcp", "tcp_flags"), UDP: ("udp",), SCTP: ("sctp",), ICMP: (
 
 def payload_keys(flow: PacketFields) -> tuple[str, ...]:
     """The keys for the headers of a packet from the network layer on."""
-    kind, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
+    kind = flow[slot.ETH_TYPE]
+    protocol = flow[slot.NW_PROTO]
     if kind not in (ETH_IPV4, ETH_IPV6):
         return ("arp",) if kind in (ETH_ARP, ETH_RARP) else ()
     transport = () if flow[slot.NW_FRAG] & slot.FRAG_LATER else _TRANSPORT.get(protocol, ())

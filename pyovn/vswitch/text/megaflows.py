@@ -18,7 +18,8 @@ from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, pa
 
 def ufid(megaflow: Megaflow) -> UUID:
     """A megaflow's unique flow identifier (UFID)."""
-    point, match = megaflow.point, [(at, megaflow.key[at] & mask, mask) for at, mask in megaflow.mask]
+    point = megaflow.point
+    match = [(at, megaflow.key[at] & mask, mask) for at, mask in megaflow.mask]
     where = point.recirc_id or (point.state.bridge, point.state.head)
     return UUID(bytes=blake2b(repr((where, match)).encode(), digest_size=16).digest(), version=4)
 
@@ -39,7 +40,8 @@ def actions_text(megaflow: Megaflow, words: Words) -> str:
 
 def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
     """Format a megaflow's match from its first packet's values and its masks. With `whole`, include wildcarded fields too."""
-    point, flow = megaflow.point, megaflow.key
+    point = megaflow.point
+    flow = megaflow.key
     bridge = words.ofproto.bridges[point.state.bridge]
     key = partial(format_key, values=dict(enumerate(flow)), masks=dict(megaflow.mask), whole=whole)
     parts = [f"recirc_id({hexadecimal(point.recirc_id)})", key("dp_hash"), key("skb_priority")]
@@ -67,7 +69,8 @@ def _join(parts: Iterable[str]) -> str:
 
 def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
     """Format the tunnel match. It always includes the key and the addresses, because they select the tunnel port."""
-    flow, masks = megaflow.key, dict(megaflow.mask)
+    flow = megaflow.key
+    masks = dict(megaflow.mask)
     shown = [slot.TUN_ID, slot.TUN_SRC, slot.TUN_DST, slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST, slot.TUN_TOS, *[slot.TUN_TTL] * whole]
     ends = format_key("tunnel", dict(enumerate(flow)), {at: -1 for at in shown if flow[at] or at == slot.TUN_ID})
     options = "".join(

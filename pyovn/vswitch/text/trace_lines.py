@@ -43,7 +43,8 @@ def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iter
 
 def _followed(events: Sequence[TraceEvent]) -> list[bool]:
     """For each trace event, whether a later event belongs to the same action list."""
-    is_followed, depths = [], list[int]()
+    is_followed = []
+    depths = list[int]()
     for event in reversed(events):
         while depths and depths[-1] > event.depth:
             depths.pop()

@@ -14,7 +14,8 @@ from pyovn.vswitch.text.megaflows import actions_text, match_text, ufid
 from pyovn.vswitch.xlate.context import Excess, Xlate
 
 additions = logging.getLogger("dpif_netdev")
-log, traces = logging.getLogger("ofproto_dpif_xlate"), logging.getLogger("ofproto_dpif_upcall")
+log = logging.getLogger("ofproto_dpif_xlate")
+traces = logging.getLogger("ofproto_dpif_upcall")
 
 WARNING_INTERVAL_S = 60.0
 
@@ -27,7 +28,8 @@ class _Addition:
     megaflow: Megaflow
 
     def __str__(self) -> str:
-        words, megaflow = Words(self.ofproto), self.megaflow
+        words = Words(self.ofproto)
+        megaflow = self.megaflow
         return f"ufid:{ufid(megaflow)} {match_text(megaflow, words)}, actions:{actions_text(megaflow, words)}"
 
 

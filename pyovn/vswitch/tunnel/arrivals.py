@@ -69,7 +69,8 @@ def arrival_of(
         if fit is not None and fit > best:
             header = datagram.payload[: len(datagram.payload) - len(decoded.frame)]
             ends = datagram.remote, datagram.local, datagram.family, datagram.tos
-            best, arrival = fit, Arrival(bridge, port, decoded._replace(frame=b""), header, *ends)
+            best = fit
+            arrival = Arrival(bridge, port, decoded._replace(frame=b""), header, *ends)
     if arrival is not None and arrival.is_steady:
         if len(known) >= MAX_ARRIVALS:
             known.clear()

@@ -16,16 +16,19 @@ from pyovn.vswitch.effects import Udp
 from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.tunnel import gre
 
-GENEVE_PORT, VXLAN_PORT = 6081, 4789
+GENEVE_PORT = 6081
+VXLAN_PORT = 4789
 _TRANSPARENT_ETHERNET = 0x6558
-_OAM, _CRITICAL = 0x80, 0x40
+_OAM = 0x80
+_CRITICAL = 0x40
 
 
 ECN, _NOT_CAPABLE, _CAPABLE_1, _CAPABLE_0, _CONGESTED = 3, 0, 1, 2, 3
 """The ECN bits of the type of service (RFC 3168)."""
 
 DEFAULT_TTL = 64
-FIRST_SOURCE, SOURCES = 32768, 28233
+FIRST_SOURCE = 32768
+SOURCES = 28233
 MAX_SEGMENTS, MAX_BYTES = 64, 65000
 """The kernel's limits for UDP segmentation offload."""
 
@@ -67,7 +70,8 @@ def decode_geneve(payload: bytes) -> Decapsulated:
         raise TunnelError(f"Geneve: protocol 0x{payload[2:4].hex()} is not Ethernet")
     if len(payload) < end:
         raise TunnelError("Geneve: the options are truncated")
-    options, at = [], 8
+    options = []
+    at = 8
     while at < end:
         size = (payload[at + 3] & 0x1F) * 4
         if at + 4 + size > end:
@@ -116,14 +120,18 @@ def source_port(ends: bytes) -> int:
 
 def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[Udp]:
     """Encapsulate a packet's frames, and count them as sent on the port. All frames but the last must have the same length."""
-    port, config = op.port, op.port.tunnel
+    port = op.port
+    config = op.port.tunnel
     assert config is not None
     tos, ttl, ends = _inner(frames[0])
-    source, (tos, ttl) = source_port(ends), outer_of(config, tos, ttl)
-    to, fields = (op.local, op.remote, op.family, config.port), (source, tos, ttl, config.may_fragment)
+    source = source_port(ends)
+    tos, ttl = outer_of(config, tos, ttl)
+    to = (op.local, op.remote, op.family, config.port)
+    fields = (source, tos, ttl, config.may_fragment)
     if not config.port:
         return [Udp(*to, packet, *fields, 0, op.queue, True, port.name) for packet in _numbered(port, config.gre, op.key, frames, now)]
-    header, checksum = header_of(op), config.has_checksum(op.family)
+    header = header_of(op)
+    checksum = config.has_checksum(op.family)
     port.tx_packets += len(frames)
     port.tx_bytes += sum(map(len, frames))
     if len(frames) == 1:
@@ -172,7 +180,8 @@ def _inner(frame: bytes) -> tuple[int, int, bytes]:
 
 def take_congestion(flow: PacketFields, tos: int) -> bool:
     """Copy ECN congestion marks to the inner packet (RFC 6040, 4.2); False if it must be dropped instead."""
-    outer, inner = tos & ECN, flow[slot.NW_TOS] & ECN
+    outer = tos & ECN
+    inner = flow[slot.NW_TOS] & ECN
     if outer not in (_CAPABLE_1, _CONGESTED) or flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6):
         return True
     if inner == _NOT_CAPABLE:
@@ -186,9 +195,11 @@ def write_fields(flow: PacketFields, got: Decapsulated, *, family: int, remote: 
     """Write the tunnel's fields to a packet's flow."""
     flow[slot.TUN_ID] = got.key
     if family == 4:
-        flow[slot.TUN_SRC], flow[slot.TUN_DST] = remote, local
+        flow[slot.TUN_SRC] = remote
+        flow[slot.TUN_DST] = local
     else:
-        flow[slot.TUN_IPV6_SRC], flow[slot.TUN_IPV6_DST] = remote, local
+        flow[slot.TUN_IPV6_SRC] = remote
+        flow[slot.TUN_IPV6_DST] = local
     flow[slot.TUN_FLAGS] = 1 if got.oam else 0
 
 

@@ -15,7 +15,9 @@ log = logging.getLogger("netdev_vport")
 TRANSPARENT_ETHERNET = 0x6558
 ERSPAN = {1: 0x88BE, 2: 0x22EB}
 """The GRE protocol types of ERSPAN versions (types II and III)."""
-_SUMMED, _KEYED, _NUMBERED = 0x8000, 0x2000, 0x1000
+_SUMMED = 0x8000
+_KEYED = 0x2000
+_NUMBERED = 0x1000
 MAX_SESSION = 0x3FF
 """The largest ERSPAN session id (ten bits)."""
 
@@ -100,7 +102,8 @@ def decode(payload: bytes) -> Carried:
     """Parse a GRE packet. Raises `Malformed` if it is truncated, has a wrong checksum, or is neither Ethernet nor ERSPAN."""
     if len(payload) < 4:
         raise Malformed("GRE", "the packet is too short for a header")
-    flags, protocol = int.from_bytes(payload[:2], "big"), int.from_bytes(payload[2:4], "big")
+    flags = int.from_bytes(payload[:2], "big")
+    protocol = int.from_bytes(payload[2:4], "big")
     if flags & ~(_SUMMED | _KEYED | _NUMBERED):
         raise Malformed("GRE", f"flags 0x{flags:04x} are unknown")
     if flags & _SUMMED and checksum(payload):

@@ -18,7 +18,8 @@ _IPV6_ONLY = (Kind.IP6GRE, Kind.IP6ERSPAN)
 
 def parse_tunnel(kind: Kind, options: Mapping[str, str]) -> TunnelConfig:
     """Parse a tunnel's options. Raises `ValueError` for an invalid option."""
-    remote, local = _address(kind, options, InterfaceOptions.remote_ip), _address(kind, options, InterfaceOptions.local_ip)
+    remote = _address(kind, options, InterfaceOptions.remote_ip)
+    local = _address(kind, options, InterfaceOptions.local_ip)
     if remote is not None and not int(remote):
         raise ValueError(f"{kind.value} type requires valid 'remote_ip' argument")
     if remote is not None and local is None:

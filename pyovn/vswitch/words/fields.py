@@ -34,11 +34,14 @@ class WordFields(Fields):
 
     def __init__(self, state: FrozenState, packet: PacketFields) -> None:
         super().__init__()
-        is_tracked, is_tunnelled = state.tracked or state.from_host, state.tunnelled
+        is_tracked = state.tracked or state.from_host
+        is_tunnelled = state.tunnelled
         words = self._words = Words(_CONSTANT_BITS[2 * is_tracked + is_tunnelled])
         self._clauses: list[Rule] = []
         """The clauses of conjunctive matches that the last search has found."""
-        values, head, registers = words.values, state.head, state.registers
+        values = words.values
+        head = state.head
+        registers = state.registers
         for at in range(i64(PIPELINE_END)):
             values[at] = low_word(packet[at] if at == slot.PKT_MARK or at == slot.DP_HASH else head[at])
         for at in range(i64(slot.REGISTERS)):
@@ -97,7 +100,8 @@ class WordFields(Fields):
                 if not rule.visibility.is_visible:
                     continue
                 if not rule.conjunctions:
-                    best, floor = rule, rule.priority
+                    best = rule
+                    floor = rule.priority
                     break
                 self._clauses.append(rule)
         return best
@@ -113,7 +117,8 @@ class WordFields(Fields):
 
     def restore(self, saved: Any) -> None:
         copy: _Saved = saved
-        self._words.values, self._words.known = copy.values, copy.known
+        self._words.values = copy.values
+        self._words.known = copy.known
 
     def mask(self) -> Terms:
         return self._words.terms()

@@ -88,7 +88,8 @@ class WordIndex:
         try:
             self._plan = _plan_of(stages)
         except Unrepresentable:
-            self._plan, self._is_complete = _plan_of(()), False
+            self._plan = _plan_of(())
+            self._is_complete = False
         self._prefixes = vec[Prefixes](prefixes)
         self._cells = vec[_Entry | None]([None] * 4)
         self._entries: i64 = 0

@@ -112,12 +112,15 @@ class Words:
         self.known[word] |= mask
 
     def clear(self, first: i64, end: i64) -> None:
-        values, known = self.values, self.known
+        values = self.values
+        known = self.known
         for at in range(first, end):
-            values[at], known[at] = 0, ONES
+            values[at] = 0
+            known[at] = ONES
             high = HIGH[at]
             if high:
-                values[high], known[high] = 0, ONES
+                values[high] = 0
+                known[high] = ONES
 
     def terms(self) -> Terms:
         """The bits that were read."""

@@ -143,7 +143,9 @@ class Xlate:
         """The stack of the `push` and `pop` actions, as (value, width in bits)."""
         self.action_set = list(state.action_set)
         self.tracked = self.was_tracked = state.tracked
-        self.tunnelled, self.hashed, self.is_new = state.tunnelled, state.hashed, state.is_new
+        self.tunnelled = state.tunnelled
+        self.hashed = state.hashed
+        self.is_new = state.is_new
         self.mirrored = set(state.mirrored)
         self.membership = state.membership
         self.budget = MAX_RESUBMITS
@@ -187,8 +189,10 @@ def peek(xlate: Xlate, at: int) -> int:
 
 def read(xlate: Xlate, source: Subfield) -> int:
     """Read some bits of a field, and add them to the megaflow's mask."""
-    entry, offset = source.field, source.offset
-    at, ones = entry.slot, (1 << source.bits) - 1
+    entry = source.field
+    offset = source.offset
+    at = entry.slot
+    ones = (1 << source.bits) - 1
     if entry.parts > 1:
         # Skip the mask: only registers span several entries of `PacketFields`, and reading a register adds no bits to the megaflow's
         # mask.
@@ -196,7 +200,8 @@ def read(xlate: Xlate, source: Subfield) -> int:
         for part in xlate.flow.span(at, at + entry.parts):
             whole = whole << 32 | part
         return whole >> offset & ones
-    shift, full = entry.shift, entry.full
+    shift = entry.shift
+    full = entry.full
     consult(xlate, at, (ones << offset & full) << shift)
     value = xlate.flow[at]
     return (ports.to_wide(value) if is_port(at) and entry.bits == 32 else value >> shift & full) >> offset & ones
@@ -317,7 +322,8 @@ class OnCopy:
         xlate.flow.pending.clear()
         inner, xlate.actions = xlate.actions, self._outer
         xlate.flow.restore(self._fields)
-        xlate.stack, xlate.flow.tunnel = self._stack, self._tunnel
+        xlate.stack = self._stack
+        xlate.flow.tunnel = self._tunnel
         xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = self._state
         changes = [action for action in inner if not leaves_as_it_is(action)]
         if not changes:
@@ -394,7 +400,8 @@ def cross_to(xlate: Xlate, bridge: Bridge, in_port: int) -> None:
     if xlate.tunnelled or flow.tunnel:
         flow.clear(slot.TUN_ID, slot.CT_STATE)
         flow.clear(slot.TUN_METADATA0, slot.SLOTS)
-    xlate.tunnelled, flow.tunnel = False, {}
+    xlate.tunnelled = False
+    flow.tunnel = {}
     xlate.bridge = bridge
     for at in (slot.METADATA, slot.CONJ_ID, slot.RECIRC_ID, slot.PACKET_TYPE):
         flow[at] = 0

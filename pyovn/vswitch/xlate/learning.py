@@ -16,7 +16,8 @@ from pyovn.vswitch.xlate.context import Xlate, depend, read, remark, write
 
 def learn(xlate: Xlate, action: Learn) -> None:
     """Build the learned flow from this packet. Every packet that matches the megaflow then adds or refreshes it."""
-    bridge, command = xlate.bridge, _rule(xlate, action)
+    bridge = xlate.bridge
+    command = _rule(xlate, action)
     xlate.learning.append(LearnRule(bridge, command, action.limit))
     if xlate.events is not None:
         remark(xlate, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")

@@ -42,7 +42,8 @@ class ListFields(Fields):
 
     def consult_bits(self, bits: int) -> None:
         """Like `consult`, for the classifier's form of a set of bits."""
-        read, known = self.read, self._known
+        read = self.read
+        known = self._known
         for at, mask in unpacked(bits):
             read[at] |= mask & ~known[at]
 
@@ -63,7 +64,8 @@ class ListFields(Fields):
         return rule
 
     def clear(self, first: int, end: int) -> None:
-        self.values[first:end], self._known[first:end] = [0] * (end - first), [-1] * (end - first)
+        self.values[first:end] = [0] * (end - first)
+        self._known[first:end] = [-1] * (end - first)
 
     def span(self, first: int, end: int) -> PacketFields:
         return self.values[first:end]

@@ -118,7 +118,8 @@ def is_port(at: int) -> bool:
 
 def parts_of(field: Field, value: int, mask: int) -> list[Load]:
     """Split a masked write to an OpenFlow field into a `Load` for each entry of `PacketFields` that it changes."""
-    first, count = field.slot, field.parts
+    first = field.slot
+    count = field.parts
     if is_port(first):
         value &= 0xFFFF
     mask &= field.full

@@ -44,7 +44,8 @@ def is_native(ofproto: Ofproto) -> bool:
 
 def describe_path(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
     """Describe how the outer packet leaves, for traces."""
-    underlay, remote = ofproto.underlay, underlays.address_of(op.remote, op.family)
+    underlay = ofproto.underlay
+    remote = underlays.address_of(op.remote, op.family)
     yield f"output to {'native' if is_native(ofproto) else 'kernel'} tunnel"
     if underlay is None or not underlay.carries_tunnels:
         return
@@ -52,15 +53,18 @@ def describe_path(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
     if route is None:
         yield f"no route to {remote}"
         return
-    hop, local = route.gateway or remote, underlays.address_of(op.local, op.family) if op.local else route.source
+    hop = route.gateway or remote
+    local = underlays.address_of(op.local, op.family) if op.local else route.source
     yield f"tunneling to {hop} via {route.device}"
-    mac, own = underlays.find_neighbor(underlay, route.device, hop, 0.0), underlay.macs.get(route.device, 0)
+    mac = underlays.find_neighbor(underlay, route.device, hop, 0.0)
+    own = underlay.macs.get(route.device, 0)
     yield f"neighbor {hop} is unknown" if mac is None else f"tunneling from {format_mac(own)} {local} to {format_mac(mac)} {hop}"
 
 
 def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | None:
     """The outer headers; None without a route to the endpoint or an entry for its neighbor."""
-    config, underlay = op.port.tunnel, ofproto.underlay
+    config = op.port.tunnel
+    underlay = ofproto.underlay
     assert config is not None and underlay is not None
     header = (gre.encode(config.gre, op.key, b"", 0, 0.0) or b"") if op.port.kind.is_gre else header_of(op)
     sent = underlays.send(underlay, Udp(op.local, op.remote, op.family, config.port, header, 0, tos, ttl), 0.0)
@@ -108,7 +112,8 @@ def popped(ofproto: Ofproto, device: BridgePort, read: Callable[[int], int]) -> 
     """The tunnel port that decapsulates a packet sent to `device`, if the packet is for a local tunnel endpoint. `read` returns a field
     of the packet by its index.
     """
-    underlay, kind = ofproto.underlay, read(slot.ETH_TYPE)
+    underlay = ofproto.underlay
+    kind = read(slot.ETH_TYPE)
     if underlay is None or not underlay.ports or kind not in (ETH_IPV4, ETH_IPV6) or not underlays.has_address(underlay, device.name):
         return None
     if read(slot.NW_PROTO) not in (UDP, underlays.GRE):

@@ -23,8 +23,10 @@ _MULTICAST = 1 << 40
 
 def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:
     """The output ports of a packet and its VLAN; its source address is learned."""
-    bridge, in_port = xlate.bridge, xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
-    target, tci = peek(xlate, slot.ETH_DST), outer_tag(xlate)
+    bridge = xlate.bridge
+    in_port = xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
+    target = peek(xlate, slot.ETH_DST)
+    tci = outer_tag(xlate)
     if target & ~0xF == _RESERVED and not bridge.forwards_bpdus:
         remark(xlate, "frame with a reserved multicast address, dropping")
         return [], 0
@@ -94,7 +96,8 @@ def _is_gratuitous_arp(xlate: Xlate) -> bool:
 
 def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[BridgePort]:
     """The ports for the packet: each bond once, and never the input port."""
-    bridge, target = xlate.bridge, peek(xlate, slot.ETH_DST)
+    bridge = xlate.bridge
+    target = peek(xlate, slot.ETH_DST)
     came_by = None if in_port is None else _whole(bridge, in_port)
     known = None if target & _MULTICAST or vlan in bridge.flood_vlans else _learned(xlate, vlan, target)
     snooping = bridge.snooping if bridge.snooping is not None and is_ip_multicast(xlate) else None

@@ -203,7 +203,8 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
             arrive(xlate)
             run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
     # Clear the failure: as in Open vSwitch, a limit that is exceeded in the peer's bridge ends only that bridge's actions.
-    xlate.mirrored, xlate.failed = mirrored, None
+    xlate.mirrored = mirrored
+    xlate.failed = None
 
 
 def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_len: int = 0) -> None:
@@ -228,12 +229,15 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
 
 def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
     """The address family and the remote and local addresses of a tunnel output, from the port's options or the packet's fields."""
-    family, remote, local = config.family, config.remote, config.local
+    family = config.family
+    remote = config.remote
+    local = config.local
     if remote is None:
         remote = peek(xlate, slot.TUN_DST)
         family = 4
         if not remote:
-            remote, family = peek(xlate, slot.TUN_IPV6_DST), 6
+            remote = peek(xlate, slot.TUN_IPV6_DST)
+            family = 6
     if local is None:
         local = peek(xlate, slot.TUN_SRC if family == 4 else slot.TUN_IPV6_SRC)
     return family, remote, local
@@ -262,7 +266,8 @@ def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig,
     """Output with or without a VLAN tag, depending on the VLAN modes of the output port and the input port. Later actions see the
     packet unchanged.
     """
-    config, outer = port.vlan, normal.outer_tag(xlate)
+    config = port.vlan
+    outer = normal.outer_tag(xlate)
     has_tag = bool(outer) and not source.is_qinq
     if config.mode == "access" or (config.is_qinq and config.cvlans):
         customer = (peek(xlate, slot.VLAN_TCI1) if has_tag else outer) & 0xFFF

@@ -65,7 +65,8 @@ def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenSta
     flow = packet.flow.copy()
     flow[:PIPELINE_END] = state.head
     flow[slot.METADATA] = 0
-    tracked, tunnel = False, []
+    tracked = False
+    tunnel = []
     for at, value, _ in metadata.terms:
         if is_tunnel(at):
             tunnel.append((at, value, -1))

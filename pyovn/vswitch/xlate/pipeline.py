@@ -93,7 +93,8 @@ def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
 def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
     """Execute `frame` to its end, with its own action set. Changes to the packet persist, but the caller's remaining actions do not run."""
     outer = xlate.frames, xlate.action_set, xlate.explain_depth
-    xlate.frames, xlate.action_set = [frame], []
+    xlate.frames = [frame]
+    xlate.action_set = []
     run(xlate)
     xlate.frames, xlate.action_set, xlate.explain_depth = outer
 
@@ -104,7 +105,8 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return True
     xlate.budget -= 1
-    flow, bridge = xlate.flow, xlate.bridge
+    flow = xlate.flow
+    bridge = xlate.bridge
     if flow[slot.NW_FRAG] and bridge.fragments is FragmentMode.DROP:
         if xlate.events is not None:
             xlate.events.append(
@@ -163,7 +165,8 @@ def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Ite
 
 def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
     """Look up the packet as `goto_table` does: if no flow matches, the table's miss configuration applies."""
-    in_port, bridge = xlate.flow[slot.IN_PORT], xlate.bridge
+    in_port = xlate.flow[slot.IN_PORT]
+    bridge = xlate.bridge
     for number in range(first, TABLES):
         if look_up(xlate, number, in_port, frame):
             return

@@ -44,7 +44,8 @@ def sample_for_ipfix(xlate: Xlate, out_port: BridgePort | None) -> None:
     exporter = xlate.ofproto.exporters.get((xlate.bridge.name, WHOLE_BRIDGE))
     if exporter is None:
         return
-    wanted, is_output = exporter.settings.of_bridge, out_port is not None
+    wanted = exporter.settings.of_bridge
+    is_output = out_port is not None
     if wanted.of_output if is_output else wanted.of_input:
         cookie = FlowSample(xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, _in_port(xlate), is_output, out_port)
         userspace(xlate, Sample(1 / wanted.rate, cookie))
@@ -56,7 +57,8 @@ def sample_for_sflow(xlate: Xlate, state: FrozenState) -> None:
     if agent is None or not agent.settings.sampling:
         return
     outputs: list[dp.Output | dp.TunnelOutput] = []
-    actions, tag = flattened(xlate.actions), None
+    actions = flattened(xlate.actions)
+    tag = None
     for action in actions:
         if isinstance(action, dp.Output | dp.TunnelOutput):
             outputs.append(action)
@@ -81,7 +83,8 @@ def _tag_after(action: dp.DpAction, tag: int | None) -> int | None:
 def observe(xlate: Xlate) -> None:
     """Insert a metered sample before the translated actions, if `pyovn observe` reports such packets."""
     depend(xlate, OBSERVED)
-    observers, actions = xlate.ofproto.observers, [*flattened(xlate.actions)]
+    observers = xlate.ofproto.observers
+    actions = [*flattened(xlate.actions)]
     outputs = [action.port.name for action in actions if isinstance(action, dp.Output | dp.TunnelOutput)]
     fate = _leaving(xlate) if outputs else _ending(actions)
     zones: tuple[int, ...] = ()

@@ -27,7 +27,8 @@ _MAX_CHAIN: Final = 256
 
 def resubmit(xlate: Xlate, link: Link, frame: ActionFrame) -> None:
     """Execute `resubmit(,TABLE)`, and follow in one loop the chain of flows that only load registers and resubmit."""
-    flow, number = xlate.flow, link.table
+    flow = xlate.flow
+    number = link.table
     depth = frame.depth + (1 if number <= frame.table else 0)
     is_usual = xlate.events is None and not flow[slot.NW_FRAG] and not xlate.bridge.is_alone and not xlate.is_unparsed
     if not is_usual or frame.depth == NO_FLOW or depth >= MAX_DEPTH or xlate.budget < _MAX_CHAIN:
@@ -42,7 +43,8 @@ def resubmit(xlate: Xlate, link: Link, frame: ActionFrame) -> None:
 
 def _follow_chain(xlate: Xlate, link: Link) -> Rule | None:
     """Returns the first flow that does more than load registers and resubmit, or None on a miss."""
-    flow, bridge = xlate.flow, xlate.bridge
+    flow = xlate.flow
+    bridge = xlate.bridge
     while True:
         partition = link.partition(bridge, flow[slot.METADATA])
         if isinstance(flow, ListFields):
@@ -97,7 +99,8 @@ class _Part:
 
 
 def _parts(bits: Subfield) -> list[_Part]:
-    parts, position = [], 0
+    parts = []
+    position = 0
     for load in reversed(parts_of(bits.field, 0, bits.mask)):
         parts.append(_Part(load, position))
         position += load.mask.bit_count()

@@ -59,7 +59,8 @@ def push_vlan(xlate: Xlate, eth_type: int = ETH_VLAN) -> bool:
 
 def pop_vlan(xlate: Xlate) -> bool:
     """Pop the outer VLAN tag, if any. Returns False if the packet must be recirculated to be parsed again."""
-    count, has_more = count_tags(xlate), xlate.flow[slot.ETH_TYPE] in VLAN_TYPES
+    count = count_tags(xlate)
+    has_more = xlate.flow[slot.ETH_TYPE] in VLAN_TYPES
     if count == 1 and not has_more:
         store(xlate, slot.VLAN_TCI, 0, 0xFFFF)
     elif count:

@@ -29,7 +29,8 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     if action.alg:
         peek(xlate, slot.NW_PROTO)
     commit(xlate)
-    then, is_observed = None, action.commit and bool(xlate.ofproto.observers.by_name)
+    then = None
+    is_observed = action.commit and bool(xlate.ofproto.observers.by_name)
     if is_observed:
         note_if_new(xlate)
     if action.table != act.THIS_TABLE:
@@ -60,10 +61,14 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
         if type(part) is act.Nat:
             continue
         if isinstance(part, act.SetField):
-            at, value, mask = part.field.slot, part.value, part.mask
+            at = part.field.slot
+            value = part.value
+            mask = part.mask
         elif isinstance(part, act.Move):
             target = part.target
-            at, value, mask = target.field.slot, read(xlate, part.source) << target.offset, target.mask
+            at = target.field.slot
+            value = read(xlate, part.source) << target.offset
+            mask = target.mask
         else:
             continue
         old_value, old_mask = marks.get(at, (0, 0))

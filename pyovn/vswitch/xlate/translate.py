@@ -27,7 +27,8 @@ from pyovn.vswitch.xlate.tracking import note_if_new
 
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
-TRANSLATIONS, FALLBACKS = counter("xlate_actions"), counter("xlate_without_words")
+TRANSLATIONS = counter("xlate_actions")
+FALLBACKS = counter("xlate_without_words")
 DROPS = {
     None: counter("drop_action_of_pipeline"),
     Excess.DEPTH: counter("drop_action_recursion_too_deep"),

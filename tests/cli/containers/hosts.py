@@ -24,7 +24,8 @@ def cni(host, command, container="a", env=None, **fields):
     on failure.
     """
     variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
-    config, out = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}, StringIO()
+    config = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}
+    out = StringIO()
     status = plugin.run({**variables, **(env or {})}, json.dumps(config).encode(), host, out)
     answer = json.loads(out.getvalue() or "{}")
     assert status == ("code" in answer)
@@ -77,7 +78,9 @@ class LabNamespace:
     """A `Namespace` in the lab, implemented with the lab's `ip` command."""
 
     def __init__(self, net, node, name):
-        self.net, self.node, self.prefix = net, node, f"ip -n {name}" if name else "ip"
+        self.net = net
+        self.node = node
+        self.prefix = f"ip -n {name}" if name else "ip"
 
     def ip(self, line):
         done = self.net.sh(self.node, f"{self.prefix} {line}")
@@ -125,7 +128,8 @@ class LabHost:
     """A lab node as the plugin's `Host`."""
 
     def __init__(self, net, node):
-        self.net, self.node = net, node
+        self.net = net
+        self.node = node
         self.connect = net.nodes[node].connect
 
     def sh(self, line):
@@ -161,8 +165,13 @@ class Faulty:
     """
 
     def __init__(self, host, step, fault, counts=lambda name, arguments: True):
-        self.host, self.step, self.fault, self.counts = host, step, fault, counts
-        self.ask, self.limit, self.lock = host.ask, host.limit, host.lock
+        self.host = host
+        self.step = step
+        self.fault = fault
+        self.counts = counts
+        self.ask = host.ask
+        self.limit = host.limit
+        self.lock = host.lock
         self.steps = count()
         self.has_struck = False
 
@@ -186,7 +195,9 @@ class Steps:
     """A proxy for a database client or namespace of a `Faulty` host; it counts the calls and injects the fault."""
 
     def __init__(self, host, inner, error):
-        self.host, self.inner, self.error = host, inner, error
+        self.host = host
+        self.inner = inner
+        self.error = error
 
     def __getattr__(self, name):
         def step(*arguments):

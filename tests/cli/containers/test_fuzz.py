@@ -41,7 +41,8 @@ def places(value):
 
 def mutated(random):
     """A randomly mutated request: its environment and the bytes of its configuration."""
-    env, config = dict(ENV), deepcopy(CONFIG)
+    env = dict(ENV)
+    config = deepcopy(CONFIG)
     for _ in range(random.randint(1, 2)):
         container, key = random.choice(list(places(config)))
         container[key] = deepcopy(random.choice(VALUES))
@@ -60,7 +61,8 @@ def is_one_short_line(text):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_each_field_of_a_fuzzed_request_is_parsed_or_refused_with_a_one_line_error(seed):
-    random, refusals = Random(seed), []
+    random = Random(seed)
+    refusals = []
     for _ in range(500):
         env, data = mutated(random)
         for part in PARTS:
@@ -73,9 +75,12 @@ def test_each_field_of_a_fuzzed_request_is_parsed_or_refused_with_a_one_line_err
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_fuzzed_commands_answer_in_json_and_change_nothing_when_they_fail(host, seed):
-    random, statuses = Random(seed), set()
+    random = Random(seed)
+    statuses = set()
     for _ in range(60):
-        (env, data), command, out = mutated(random), random.choice(["ADD", "ADD", *plugin.COMMANDS, "VERSION"]), StringIO()
+        env, data = mutated(random)
+        command = random.choice(["ADD", "ADD", *plugin.COMMANDS, "VERSION"])
+        out = StringIO()
         if command == "CHECK":
             cni(host, "ADD")
         before = remains(host)

@@ -13,7 +13,8 @@ from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, 
 
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
-    first, second = cni(host, "ADD", "a", dns={"nameservers": ["10.5.0.53"]}), cni(host, "ADD", "b")
+    first = cni(host, "ADD", "a", dns={"nameservers": ["10.5.0.53"]})
+    second = cni(host, "ADD", "b")
     assert all(reaches(host, "b", address) for address in (*addresses(first), "10.5.0.1", "fd05::1"))
     outer, inner = first["interfaces"]
     assert (outer.keys(), inner) == ({"name", "mac", "mtu"}, {"name": "eth0", "mac": inner["mac"], "mtu": 8942, "sandbox": "/run/netns/a"})
@@ -39,7 +40,8 @@ def test_port_security_blocks_a_container_that_changes_its_ip_address(host):
 
 def test_same_container_id_works_on_two_hosts_and_gc_is_per_host():
     one, two = network(2)
-    first, _ = cni(one, "ADD"), cni(two, "ADD", **remote(two))
+    first = cni(one, "ADD")
+    _ = cni(two, "ADD", **remote(two))
     one.net.sync()
     assert reaches(two, "a", "-M do -s 8914 10.5.0.2")
     assert cni(two, "GC", **remote(two), **{"cni.dev/valid-attachments": None}) == {}
@@ -51,7 +53,8 @@ def test_same_container_id_works_on_two_hosts_and_gc_is_per_host():
 @pytest.mark.parametrize("fault", ["killed", "refused", "lost"])
 def test_cni_del_cleans_up_after_an_add_interrupted_at_any_step(host, fault):
     for step in count():
-        faulty, answer = Faulty(host, step, fault), None
+        faulty = Faulty(host, step, fault)
+        answer = None
         with suppress(Killed):
             answer = cni(faulty, "ADD")
         if not faulty.has_struck:
@@ -66,7 +69,8 @@ def test_cni_del_cleans_up_after_an_add_interrupted_at_any_step(host, fault):
 @pytest.mark.long
 @pytest.mark.parametrize("command", ["ADD", "DEL"])
 def test_cni_gc_cleans_up_after_an_add_or_del_killed_at_any_step(host, command):
-    kept, valid = cni(host, "ADD", "b"), {"cni.dev/valid-attachments": [{"containerID": "b", "ifname": "eth0"}]}
+    kept = cni(host, "ADD", "b")
+    valid = {"cni.dev/valid-attachments": [{"containerID": "b", "ifname": "eth0"}]}
     before = remains(host)
     for step in count():
         assert command == "ADD" or "code" not in cni(host, "ADD")
@@ -94,7 +98,8 @@ def test_cni_add_of_a_second_network_extends_prevresult_and_keeps_the_default_ro
     host.sh(NETWORK.replace("net0", "net1").replace("r0", "r1").replace("10.5", "10.6").replace("05", "06"))
     first = cni(host, "ADD", cniVersion="0.4.0")
     assert [each["version"] for each in first["ips"]] == ["4", "6"] and "mtu" not in first["interfaces"][1]
-    routes, second = [{"dst": "0.0.0.0/0"}, {"dst": "192.0.2.0/24"}, {"dst": "10.9.0.0/16", "gw": "10.6.0.9"}], {"CNI_IFNAME": "eth1"}
+    routes = [{"dst": "0.0.0.0/0"}, {"dst": "192.0.2.0/24"}, {"dst": "10.9.0.0/16", "gw": "10.6.0.9"}]
+    second = {"CNI_IFNAME": "eth1"}
     both = cni(host, "ADD", "a", second, cniVersion="0.4.0", name="other", switch="net1", routes=routes, prevResult=first)
     assert [each["interface"] for each in both["ips"]] == [1, 1, 3, 3]
     assert both["routes"] == [*first["routes"], {"dst": "192.0.2.0/24", "gw": "10.6.0.1"}, routes[2]]
@@ -136,7 +141,8 @@ def test_ethernet_address_of_another_port_is_refused_however_that_port_spells_it
 @pytest.mark.parametrize(("key", "versions"), [("subnet", [6]), ("ipv6_prefix", [4])])
 def test_add_works_on_a_logical_switch_with_one_ip_version_and_no_router(host, key, versions):
     host.sh(f"ovn-nbctl remove Logical_Switch net0 other_config {key} -- lsp-del net0-r0")
-    first, second = cni(host, "ADD", "a"), cni(host, "ADD", "b")
+    first = cni(host, "ADD", "a")
+    second = cni(host, "ADD", "b")
     assert [6 if ":" in each else 4 for each in addresses(first)] == versions and second["routes"] == []
     assert reaches(host, "b", *addresses(first))
 
@@ -258,7 +264,8 @@ OUTAGES = [
 def test_during_an_outage_add_returns_try_again_later_and_status_reports_the_outage(host, line, words, status):
     assert cni(host, "STATUS") == {}
     host.sh(f"{line}; sleep 1")
-    before, answer = remains(host), cni(host, "ADD", timeout=3)
+    before = remains(host)
+    answer = cni(host, "ADD", timeout=3)
     assert answer["code"] == 11 and words in answer["msg"]
     assert remains(host) == before
     assert cni(host, "STATUS", timeout=3).get("code") == status
@@ -296,7 +303,8 @@ def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
 
 def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
     result = cni(host, "ADD")
-    port, mac = remains(host)[0], result["interfaces"][1]["mac"]
+    port = remains(host)[0]
+    mac = result["interfaces"][1]["mac"]
     blocked = {"": "", mac.upper(): "", f"'{mac} 10.5.0.0/24' '{mac} fd05::/64' {MAC}": "", f"'{mac} 10.5.0.9/24 fd05::/64'": "10.5.0.2"}
     blocked |= {"unknown": "", f"unknown {MAC}": mac}
     for entries, address in blocked.items():
@@ -328,7 +336,8 @@ def test_cni_gc_without_a_list_removes_only_containers_that_are_gone(host):
 
 def test_cni_gc_cleans_the_host_while_the_northbound_database_is_down(host):
     cni(host, "ADD")
-    port, none = remains(host)[0], {"cni.dev/valid-attachments": []}
+    port = remains(host)[0]
+    none = {"cni.dev/valid-attachments": []}
     assert cni(host, "GC", northbound="unix:/run/missing.sock", **none)["code"] == 11
     assert remains(host) == [port]
     assert cni(host, "GC", **none) == {} and remains(host) == []

@@ -71,7 +71,8 @@ def test_a_running_container_keeps_its_ports_in_an_outage(host, reclaim, line):
 def test_reclaim_in_the_wrong_network_namespace_keeps_the_ports_of_running_containers(host, reclaim):
     cni(host, "ADD")
     host.sh("sleep 1")
-    before, astray = remains(host), Faulty(host, -1, None)
+    before = remains(host)
+    astray = Faulty(host, -1, None)
     astray.namespace = lambda: host.namespace("b")
     assert reclaim(astray) == [] and remains(host) == before
 

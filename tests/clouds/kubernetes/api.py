@@ -10,7 +10,8 @@ from tests.integration.traffic import inside
 from tests.waiting import PATIENCE_S
 
 ADDRESS = "172.24.4.5"
-SERVER, TOKEN = f"https://{ADDRESS}:6443", "test"
+SERVER = f"https://{ADDRESS}:6443"
+TOKEN = "test"
 
 
 class Kind(NamedTuple):

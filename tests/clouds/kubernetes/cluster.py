@@ -24,7 +24,9 @@ class Pod(Machine):
     """A network namespace that the real CNI plugin has connected, with the servers that answer probes."""
 
     def __init__(self, cluster, key, node, labels):
-        self._api, self.key, self.node = cluster.api, key, node
+        self._api = cluster.api
+        self.key = key
+        self.node = node
         self.namespace, name = key.split("/")
         super().__init__(cluster.site.directory, name)
         self._uid = _create_pod(self._api, key, node, labels)["metadata"]["uid"]
@@ -67,7 +69,8 @@ class Cluster:
     """A dual-stack cluster with one node for each of `gateway_modes`."""
 
     def __init__(self, site, gateway_modes, *, has_segmentation=False):
-        self.site, site.central = site, self
+        self.site = site
+        site.central = self
         self.control = control = site.add(ControlPlane(site.directory, site.fabric, has_segmentation=has_segmentation))
         self.api = control.api
         self.nodes = []

@@ -13,11 +13,16 @@ import subprocess
 import sys
 from urllib.parse import parse_qs, urlsplit
 
-PORT, PROTOCOL = 10250, "v5.channel.k8s.io"
-STDOUT, STDERR, STATUS = 1, 2, 3
-CHUNK, TIMEOUT_S = 1 << 15, 60
+PORT = 10250
+PROTOCOL = "v5.channel.k8s.io"
+STDOUT = 1
+STDERR = 2
+STATUS = 3
+CHUNK = 1 << 15
+TIMEOUT_S = 60
 _WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-_BINARY, _CLOSE = 0x82, 0x88
+_BINARY = 0x82
+_CLOSE = 0x88
 _NORMAL_CLOSURE = struct.pack("!H", 1000)
 _IN_CONTAINER = ["unshare", "--mount", "sh", "-ec", 'mkdir -p /etc/ovn; mount --bind etc /etc/ovn; exec "$@"', "-"]
 """ovn-kubernetes's database containers have the node's database directory at /etc/ovn."""
@@ -30,7 +35,8 @@ def _status(code):
 
 
 class Exec(http.server.BaseHTTPRequestHandler):
-    protocol_version, timeout = "HTTP/1.1", TIMEOUT_S
+    protocol_version = "HTTP/1.1"
+    timeout = TIMEOUT_S
 
     def do_GET(self):
         url = urlsplit(self.path)

@@ -47,7 +47,8 @@ class Resource(dict):
 
     def __init__(self, api, collection, fields):
         super().__init__(fields)
-        self._api, self._kind = api, _singular(collection)
+        self._api = api
+        self._kind = _singular(collection)
         self.id = fields["id"]
         self.path = f"{collection}/{self.id}"
 

@@ -22,7 +22,9 @@ class Instance(Machine):
 
     def __init__(self, cloud, name, network, host, groups, **fields):
         super().__init__(cloud.site.directory, name)
-        self.host, self._mtu, self.lease = host, network["mtu"], {}
+        self.host = host
+        self._mtu = network["mtu"]
+        self.lease = {}
         fields = {"project_id": network["project_id"], "security_groups": [group.id for group in groups]} | fields
         fields |= {"dns_name": name, "device_owner": "compute:nova", "device_id": str(uuid.uuid4()), "binding:host_id": host.hostname}
         self.neutron = cloud.api.create("ports", network_id=network.id, **fields)
@@ -125,7 +127,8 @@ class OpenStack:
 
     def migrate(self, instance, target):
         """Move a running instance with the steps of Nova's live migration."""
-        source, bindings = instance.host, f"{instance.neutron.path}/bindings"
+        source = instance.host
+        bindings = f"{instance.neutron.path}/bindings"
         self.api.call("POST", bindings, {"binding": {"host": target.hostname}})
         instance.neutron.set(**{"binding:profile": {"migrating_to": target.hostname}})
         instance.plug(target, f"to-{target.name}")

@@ -23,7 +23,9 @@ class Octavia:
         from ovn_octavia_provider import agent, driver
         from ovn_octavia_provider.common import clients
 
-        self._models, self._statuses, self._pools = data_models, defaultdict(dict), {}
+        self._models = data_models
+        self._statuses = defaultdict(dict)
+        self._pools = {}
         library = mock.patch("octavia_lib.api.drivers.driver_lib.DriverLibrary").start().return_value
         library.update_loadbalancer_status = self._report
         cloud = openstack.connect(

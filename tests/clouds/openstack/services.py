@@ -11,7 +11,8 @@ from tests.integration.needs import DEBIAN
 from tests.waiting import eventually
 
 VENV = DEBIAN.parents[1] / "openstack"
-DNS_SERVER, DNS_SERVER6 = "198.51.100.53", "2001:db8:ffff::53"
+DNS_SERVER = "198.51.100.53"
+DNS_SERVER6 = "2001:db8:ffff::53"
 AGENT_DOWN_S = 20
 """Neutron reports an agent as dead after this time."""
 _MIGRATED = VENV / "sql"

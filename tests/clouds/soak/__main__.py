@@ -27,14 +27,19 @@ AFTERMATH_S, CALM_S = 12, 8
 
 class Soak:
     def __init__(self, cloud, traffic, churn):
-        self._cloud, self._traffic, self._churn = cloud, traffic, churn
-        self._growth, self._examined = checks.Growth(cloud), cycle(cloud.nodes)
-        self.complaints, self._has_finished = [], False
+        self._cloud = cloud
+        self._traffic = traffic
+        self._churn = churn
+        self._growth = checks.Growth(cloud)
+        self._examined = cycle(cloud.nodes)
+        self.complaints = []
+        self._has_finished = False
         self._worst = {}
         """For each fault, the longest outages of open and of new connections, and the longest wait for a change."""
 
     def prove_that_forbidden_packets_are_noticed(self):
-        cluster, intruders = self._cloud.cluster, self._traffic.intruders
+        cluster = self._cloud.cluster
+        intruders = self._traffic.intruders
         acl = f"t1 to-lport 1003 'outport == @t1 && udp.dst == {FORBIDDEN_PORT}'"
         with self._churn.paused():
             assert not intruders.arrived, intruders.arrived

@@ -22,10 +22,14 @@ class Churn:
     """Changes the cloud from another thread. `failures` has a line for each change that did not take effect."""
 
     def __init__(self, cloud, random):
-        self._cloud, self._random = cloud, random
-        self._tenants, self._guests = deque(), deque()
-        self.changes, self.failures = 0, []
-        self._is_working, self._is_stopped = threading.Lock(), threading.Event()
+        self._cloud = cloud
+        self._random = random
+        self._tenants = deque()
+        self._guests = deque()
+        self.changes = 0
+        self.failures = []
+        self._is_working = threading.Lock()
+        self._is_stopped = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
@@ -73,7 +77,8 @@ class Churn:
         _await_ping(self._guests[-1], "10.0.2.12")
 
     def _open_and_close_a_port(self, number):
-        cluster, client = self._cloud.cluster, self._cloud.guests["t1s1n11"]
+        cluster = self._cloud.cluster
+        client = self._cloud.guests["t1s1n11"]
         acl = f"t1 to-lport 1002 'outport == @t1 && udp.dst == {{5001, {10000 + number % 50000}}}'"
         cluster.commit(f"acl-add {acl} allow-related")
         _await(lambda: probe(client, "10.0.2.12", "udp/5001"), "a new ACL has no effect")

@@ -15,7 +15,10 @@ from tests.waiting import eventually
 
 ALLOWED_PORT, FORBIDDEN_PORT = 7000, 9999
 """UDP ports without a server. The ACLs allow the first."""
-DISTRIBUTED_IP, CENTRAL_IP, PUBLIC_VIP, PRIVATE_VIP = "172.24.4.101", "172.24.4.102", "172.24.4.110", "10.0.9.9"
+DISTRIBUTED_IP = "172.24.4.101"
+CENTRAL_IP = "172.24.4.102"
+PUBLIC_VIP = "172.24.4.110"
+PRIVATE_VIP = "10.0.9.9"
 SUBNETS = (1, 2)
 
 
@@ -48,7 +51,9 @@ class Guest(Machine):
 
     def __init__(self, site, place, host):
         super().__init__(site.directory, place.name)
-        self.place, self.host, self.port = place, host, place.name
+        self.place = place
+        self.host = host
+        self.port = place.name
         router = place._replace(number=1)
         host.sh(f"ip link add {self.name} up mtu 1400 type veth peer name eth0 mtu 1400 address {place.mac} netns {self.name}")
         self.sh(f"""
@@ -72,7 +77,8 @@ class Cloud:
     """`upstream` is the directory of upstream's installation, if its daemons are to run instead of ours."""
 
     def __init__(self, site, upstream):
-        self.site, self.cluster = site, Cluster(site, upstream)
+        self.site = site
+        self.cluster = Cluster(site, upstream)
         self.small_disk = site.directory / "h2"
         self.small_disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", self.small_disk], check=True)
@@ -94,7 +100,8 @@ class Cloud:
         return self.cluster.client.sh(f"ovn-nbctl create DHCP_Options cidr=10.0.{subnet}.0/24 {options}")
 
     def _add_lasting_tenants(self):
-        steady, host = self.steady_host, self.host
+        steady = self.steady_host
+        host = self.host
         for tenant, public in ((1, 11), (2, 12), (3, 13)):
             self.cluster.commit(*self.tenant_commands(tenant, public))
         places = [((1, 1, 11), steady), ((1, 1, 12), host), ((1, 2, 11), steady), ((1, 2, 12), host)]
@@ -127,7 +134,9 @@ class Cloud:
 
     def tenant_commands(self, tenant, public):
         """The commands for a router with SNAT at the address ending in `public`, two switches and a port group with ACLs."""
-        name, address, address6 = f"t{tenant}", f"172.24.4.{public}", f"2001:db8:4::{public}"
+        name = f"t{tenant}"
+        address = f"172.24.4.{public}"
+        address6 = f"2001:db8:4::{public}"
         gateways = (self.gateway, self.steady_gateway) if tenant % 2 else (self.steady_gateway, self.gateway)
         commands = [
             f"lr-add {name} -- set Logical_Router {name} options:mac_binding_age_threshold=300 options:dynamic_neigh_routers=true",
@@ -139,7 +148,8 @@ class Cloud:
             f"lr-route-add {name} 0.0.0.0/0 {UPLINK} -- lr-route-add {name} ::/0 {UPLINK6} -- pg-add {name}",
         ]
         for subnet in SUBNETS:
-            switch, router = f"{name}s{subnet}", Place(tenant, subnet, 1)
+            switch = f"{name}s{subnet}"
+            router = Place(tenant, subnet, 1)
             commands += [f"ls-add {switch}", f"lrp-add {name} {switch}-r {router.mac} {router.ip}/24 {router.ip6}/64"]
             commands += [f"lsp-add-router-port {switch} {switch}-l {switch}-r"]
         served = f"(tcp.dst == 22 || udp.dst == {{5000, {ALLOWED_PORT}}} || icmp4 || icmp6)"

@@ -66,7 +66,8 @@ class Intruders:
 
     def __init__(self, machines):
         self.arrived = set()
-        self._senders, self._receivers = {}, {}
+        self._senders = {}
+        self._receivers = {}
         for name, source, address, port in _FORBIDDEN:
             sock = probes.open_socket(machines[name], address, "udp")
             if source:

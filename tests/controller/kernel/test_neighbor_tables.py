@@ -12,7 +12,8 @@ from tests.integration.traffic import inside
 
 pytestmark = [pytest.mark.integration]
 NAME = f"pyovnnt{os.getpid()}"
-LOCAL, REMOTE = "02:00:00:00:00:01", "02:00:00:00:00:02"
+LOCAL = "02:00:00:00:00:01"
+REMOTE = "02:00:00:00:00:02"
 
 
 def run(program, *words):
@@ -79,7 +80,8 @@ def advertised():
 
 def test_addresses_of_local_ports_are_added_to_and_removed_from_kernel_neighbor_tables(kernel):
     tables = NeighborTables()
-    macs, ips = Table(Family.FDB, "lo-10", (Address(LOCAL),)), BRIDGE4._replace(addresses=(Address(LOCAL, "10.0.0.1"),))
+    macs = Table(Family.FDB, "lo-10", (Address(LOCAL),))
+    ips = BRIDGE4._replace(addresses=(Address(LOCAL, "10.0.0.1"),))
     more = BRIDGE6._replace(addresses=(Address(LOCAL, "fd00::1"),))
     tables.follow((macs, ips, more))
     all_of_them = [f"{LOCAL} master br-10 static", f"10.0.0.1 lladdr {LOCAL} NOARP", f"fd00::1 lladdr {LOCAL} NOARP"]

@@ -49,7 +49,8 @@ class Reader:
     """Collects the facts that `RouteTables` reports."""
 
     def __init__(self):
-        self.tables, self.facts = RouteTables(), {}
+        self.tables = RouteTables()
+        self.facts = {}
 
     def foreign(self, *wanted):
         self.facts |= self.tables.follow(wanted)
@@ -86,7 +87,8 @@ def test_ovn_routes_are_installed_in_the_kernel_and_routes_of_other_protocols_ar
 
 
 def test_change_of_one_route_reads_no_table(kernel):
-    table, reader = Table(1337, "", ()), Reader()
+    table = Table(1337, "", ())
+    reader = Reader()
     ip("route", "add", "10.9.0.0/24", "via", "192.0.2.5", "proto", "bgp", "table", "1337")
     reader.foreign(table)
     requests = SENT.count
@@ -114,7 +116,10 @@ def random_command(random):
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(5))
 def test_copy_of_a_table_stays_equal_to_a_fresh_reading(kernel, seed):
-    random, table, reader, history = Random(seed), Table(1337, "", ()), Reader(), []
+    random = Random(seed)
+    table = Table(1337, "", ())
+    reader = Reader()
+    history = []
     for _ in range(80):
         for _ in range(random.randint(1, 3)):
             history.append(random_command(random))

@@ -16,7 +16,9 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, chassis, feed, host, tunnel, uuid
 
-DATAPATH, PORT, TAP = uuid(1), uuid(2), uuid(3)
+DATAPATH = uuid(1)
+PORT = uuid(2)
+TAP = uuid(3)
 MAC = "02:00:00:00:00:01"
 GARP = f"arp,in_port=4,dl_src={MAC},arp_spa=10.0.0.1,arp_tpa=10.0.0.1,arp_sha={MAC}"
 

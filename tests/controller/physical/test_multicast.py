@@ -11,7 +11,10 @@ from pyovn.openflow.action import Output
 from pyovn.schemas import sb
 from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid
 
-DATAPATH, PORT, GATEWAY, ELSEWHERE = uuid(0x10), uuid(0x11), uuid(0x12), 0x20
+DATAPATH = uuid(0x10)
+PORT = uuid(0x11)
+GATEWAY = uuid(0x12)
+ELSEWHERE = 0x20
 TO_THE_PORT = (put(OUTPORT, 3), resubmit(OFTable.CHECK_LOOPBACK))
 
 

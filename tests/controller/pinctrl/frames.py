@@ -5,10 +5,13 @@ from __future__ import annotations
 from pyovn.controller.pinctrl.dhcp4 import COOKIE
 from pyovn.controller.pinctrl.frame import IPV4, IPV6, UDP, ethernet, icmpv6, ipv4, with_checksum
 
-CLIENT, SERVER = bytes.fromhex("c0ffee000011"), bytes.fromhex("c0ffee000001")
+CLIENT = bytes.fromhex("c0ffee000011")
+SERVER = bytes.fromhex("c0ffee000001")
 BROADCAST = b"\xff" * 6
-A, B = 0x0A00000B, 0x0A000001
-A6, B6 = 0xFD00 << 112 | 0x11, 0xFD00 << 112 | 1
+A = 0x0A00000B
+B = 0x0A000001
+A6 = 0xFD00 << 112 | 0x11
+B6 = 0xFD00 << 112 | 1
 
 
 def dhcp(kind: int, options: bytes = b"", *, current: bytes = bytes(4), broadcast: bool = False) -> bytes:

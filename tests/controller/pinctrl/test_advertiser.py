@@ -38,7 +38,8 @@ def test_router_advertisement_has_the_configured_options() -> None:
     assert ip is not None and (packet.data[:6].hex(), packet.data[21]) == ("333300000001", 255)
     message = packet.data[ip.data : ip.end]
     assert message[:1] + message[4:8] == bytes((134, 255, 0x08, 0xFF, 0xFF))
-    kinds, at = [], 16
+    kinds = []
+    at = 16
     while at < len(message):
         kinds.append(message[at])
         at += 8 * message[at + 1]

@@ -72,7 +72,8 @@ def sent(messages: list[PacketOut]) -> list[Bfd]:
 
 def test_each_state_change_is_written_to_the_southbound_database() -> None:
     db = gateway()
-    sessions, statuses = Sessions(db), []
+    sessions = Sessions(db)
+    statuses = []
     (first,) = sent(list(sessions.tick(0.0)))
     assert first == Bfd(DOWN, 3, 77, 0, 1_000_000, 400_000)
     for now, state in ((0.1, DOWN), (0.2, INIT), (0.3, UP)):

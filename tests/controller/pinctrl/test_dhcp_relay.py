@@ -11,7 +11,8 @@ from pyovn.controller.pinctrl.frame import with_checksum
 from pyovn.packet.checksum import checksum, pseudo_header
 from tests.controller.pinctrl.frames import CLIENT, dhcp
 
-RELAY, SERVER = bytes((10, 0, 0, 1)), bytes((172, 16, 0, 1))
+RELAY = bytes((10, 0, 0, 1))
+SERVER = bytes((172, 16, 0, 1))
 PLACES = RELAY + SERVER
 FIXED = 42
 

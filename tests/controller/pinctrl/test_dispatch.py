@@ -19,7 +19,8 @@ from pyovn.schemas import sb
 from tests.controller.pinctrl.frames import dhcp, solicit6, udp4
 from tests.controller.rows import feed, host, uuid
 
-DATAPATH, PORT = "d" * 8 + "-0000-4000-8000-000000000001", "e" * 8 + "-0000-4000-8000-000000000001"
+DATAPATH = "d" * 8 + "-0000-4000-8000-000000000001"
+PORT = "e" * 8 + "-0000-4000-8000-000000000001"
 METADATA = Match.of({"metadata": 3, "reg14": 1, "reg15": 1, "reg0": 0x0A000001})
 OFFER = bytes.fromhex("0001de10000000630a00000b36040a000001")
 

@@ -92,7 +92,8 @@ def test_ovn_owned_name_is_refused_for_a_missing_address_family(
 ) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(1), tunnel_key=1)
-    records, options = {"five.org": "10.0.0.5", "six.org": "fd00::6"}, {"ovn-owned": str(owned).lower()}
+    records = {"five.org": "10.0.0.5", "six.org": "fd00::6"}
+    options = {"ovn-owned": str(owned).lower()}
     feed(db, sb.DNS, uuid(2), records=records, datapaths=(uuid(1),), options=options)
     made = answer(db, 1, question(name + kind))
     assert (made and (made[45] & 15, made[49])) == answered

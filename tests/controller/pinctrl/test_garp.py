@@ -13,7 +13,8 @@ from tests.controller.rows import BRIDGE, OURS, chassis, configure, feed, host, 
 from tests.vswitch.test_turns import calls_of
 
 SWITCH, PATCH, MACHINE, GATEWAY, WIRE = (uuid(number) for number in (0x51, 0x52, 0x53, 0x54, 0x55))
-MAC, IP = 0x000020201213, 0xAC180401
+MAC = 0x000020201213
+IP = 0xAC180401
 
 
 def physical(**settings: str) -> Engine:
@@ -116,7 +117,9 @@ def test_vm_port_is_announced_by_garp_or_by_rarp_if_it_has_no_ipv4_address(
 
 def moments(db: Engine, until: float) -> list[float]:
     """The times at which GARPs are sent, up to `until`."""
-    announcer, now, found = GarpSender(db), 0.0, []
+    announcer = GarpSender(db)
+    now = 0.0
+    found = []
     while now <= until:
         found += [now for _ in announcer.tick(now)]
         now = announcer.due()
@@ -170,7 +173,8 @@ def test_gateway_announces_again_when_it_claims_its_port_back() -> None:
 def test_gateway_announces_again_when_bfd_to_its_backup_recovers() -> None:
     """The recovery is detected from the local BFD status, without any southbound change."""
     db = physical()
-    backup, compute = chassis(db, 0x10, "hv2", "192.0.2.2"), chassis(db, 0x20, "hv3", "192.0.2.3")
+    backup = chassis(db, 0x10, "hv2", "192.0.2.2")
+    compute = chassis(db, 0x20, "hv3", "192.0.2.3")
     tunnel(db, 0x110, "hv2", "192.0.2.2", 20, state="down")
     tunnel(db, 0x120, "hv3", "192.0.2.3", 21, state="up")
     feed(db, sb.HAChassis, uuid(0x62), chassis=backup, priority=0)
@@ -200,7 +204,8 @@ def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> 
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):
         feed(db, sb.DatapathBinding, uuid(number), tunnel_key=number, external_ids={"logical-router": uuid(1), **options})
-        near, far = {"type": "patch", "options": {"peer": f"{name}-sw"}}, {"type": "patch", "options": {"peer": f"sw-{name}"}}
+        near = {"type": "patch", "options": {"peer": f"{name}-sw"}}
+        far = {"type": "patch", "options": {"peer": f"sw-{name}"}}
         feed(db, sb.PortBinding, uuid(number + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=number, **near)
         feed(db, sb.PortBinding, uuid(number + 2), logical_port=f"{name}-sw", datapath=uuid(number), tunnel_key=1, **far)
     announcer = GarpSender(db)
@@ -211,11 +216,13 @@ def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> 
 
 def add_router(db: Engine, number: int) -> None:
     """Connect a router to the switch. This host announces the router's address."""
-    base, name = 0x1000 + 4 * number, f"r{number}"
+    base = 0x1000 + 4 * number
+    name = f"r{number}"
     ids = {"logical-router": uuid(base), "always_learn_from_arp_request": "false"}
     nat = (f'00:00:20:20:00:{number:02x} 172.24.5.{number} is_chassis_resident("cr")',)
     feed(db, sb.DatapathBinding, uuid(base), tunnel_key=base, external_ids=ids)
-    near, far = {"type": "patch", "options": {"peer": f"{name}-sw"}}, {"type": "patch", "options": {"peer": f"sw-{name}"}}
+    near = {"type": "patch", "options": {"peer": f"{name}-sw"}}
+    far = {"type": "patch", "options": {"peer": f"sw-{name}"}}
     feed(db, sb.PortBinding, uuid(base + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=base, nat_addresses=nat, **near)
     feed(db, sb.PortBinding, uuid(base + 2), logical_port=f"{name}-sw", datapath=uuid(base), tunnel_key=1, **far)
 

@@ -68,11 +68,13 @@ def test_mtu_is_written_into_the_icmp_error() -> None:
 
 
 def test_with_inner_source_replaces_the_source_of_the_quoted_packet() -> None:
-    error, address = icmp_error(udp4()), bytes((10, 9, 8, 7))
+    error = icmp_error(udp4())
+    address = bytes((10, 9, 8, 7))
     assert error is not None
     made = with_inner_source(error, address)
     assert made is not None
     assert (made[:52], made[54:58], made[58:]) == (error[:52], address, error[58:])
     assert checksum(made[42:62]) == checksum(made[34:]) == 0
-    damaged, short = error[:50] + b"\1" + error[51:], error[:16] + b"\0\x28" + error[18:54]
+    damaged = error[:50] + b"\1" + error[51:]
+    short = error[:16] + b"\0\x28" + error[18:54]
     assert [with_inner_source(frame, address) for frame in (udp4(), damaged, short)] == [None] * 3

@@ -88,7 +88,8 @@ def test_silent_neighbor_is_probed_by_unicast_and_then_by_broadcast(packets):
         return question.data.hex()
 
     arp = "{}020000000001080600010800060400010200000000010a000001{}0a000009"
-    unicast, broadcast = arp.format("020000000009", "020000000009"), arp.format("ff" * 6, "00" * 6)
+    unicast = arp.format("020000000009", "020000000009")
+    broadcast = arp.format("ff" * 6, "00" * 6)
     assert [request() for _ in range(3)] == [unicast, unicast, broadcast]
     feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="10.0.0.9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=2000)
     assert request() == unicast

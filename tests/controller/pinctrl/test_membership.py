@@ -11,7 +11,8 @@ from pyovn.controller.pinctrl.membership import Member, Query, query4, query6, r
 from pyovn.packet import igmp, mld
 from pyovn.packet.checksum import pseudo_header
 
-G4, G6 = 0xEF010101, 0xFF0E << 112 | 0x42
+G4 = 0xEF010101
+G6 = 0xFF0E << 112 | 0x42
 SRC6 = 0xFE80 << 112 | 1
 
 

@@ -18,7 +18,8 @@ def test_arp_request_is_built_from_the_addresses_of_the_original_packet() -> Non
 
 
 def test_arp_request_is_built_for_an_ipv6_packet_and_a_solicitation_for_an_ipv4_packet() -> None:
-    request, question = arp_request(solicit6()), solicitation(udp4(), B6)
+    request = arp_request(solicit6())
+    question = solicitation(udp4(), B6)
     assert request is not None and question is not None
     assert request[12:].hex() == "08060001080006040001" + CLIENT.hex() + "00" * 4 + "00" * 6 + "00" * 4
     assert question == solicitation(solicit6(), B6)

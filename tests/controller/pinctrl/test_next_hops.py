@@ -11,7 +11,9 @@ from pyovn.openflow.message import CtFlush
 from pyovn.schemas import sb
 from tests.controller.rows import configure, feed, host, uuid
 
-ROUTER, PORT, HOP = uuid(0x51), uuid(0x52), uuid(0x53)
+ROUTER = uuid(0x51)
+PORT = uuid(0x52)
+HOP = uuid(0x53)
 
 
 def gateway(hop="172.16.0.9", chassis="hv1", **settings):

@@ -11,8 +11,14 @@ from hypothesis import strategies as st
 from pyovn.controller.pinctrl.dhcp6 import Message, format_option, parse_options
 from pyovn.controller.pinctrl.prefix_client import Grant, Prefix, PrefixClient, State, read_grant
 
-SOLICIT, ADVERTISE, REQUEST, RENEW, REBIND, REPLY = 1, 2, 3, 5, 6, 7
-SERVER, NUMBER = b"\0\3\0\1server", 7
+SOLICIT = 1
+ADVERTISE = 2
+REQUEST = 3
+RENEW = 5
+REBIND = 6
+REPLY = 7
+SERVER = b"\0\3\0\1server"
+NUMBER = 7
 GIVEN = Prefix(0xFD11 << 112, 64)
 
 
@@ -27,7 +33,8 @@ class Talk:
     """A prefix delegation client with a simulated clock."""
 
     def __init__(self):
-        self.client, self.now = PrefixClient(0x020000000001, NUMBER), 0.0
+        self.client = PrefixClient(0x020000000001, NUMBER)
+        self.now = 0.0
 
     def next(self):
         """Advance to the client's next message, and return its type and options."""
@@ -75,7 +82,8 @@ def test_client_rebinds_and_then_solicits_if_the_server_does_not_answer_renew():
 
 
 def test_dhcpv6_solicit_retransmissions_back_off_exponentially():
-    talk, times = Talk(), []
+    talk = Talk()
+    times = []
     for _ in range(8):
         assert talk.next()[0] == SOLICIT
         times.append(talk.now)

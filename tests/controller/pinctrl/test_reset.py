@@ -73,7 +73,8 @@ NO_ERROR = bytes.fromhex(
 
 def test_unusual_packets_are_rejected_like_upstream() -> None:
     """The expected replies are the ones that OVN 26.03 sends."""
-    aborted, unreachable = refusal(CUT), refusal(NO_ERROR)
+    aborted = refusal(CUT)
+    unreachable = refusal(NO_ERROR)
     assert aborted is not None and unreachable is not None
     assert aborted.hex() == ("000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004")
     assert unreachable[:58].hex() == (

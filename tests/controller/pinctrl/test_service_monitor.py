@@ -21,7 +21,10 @@ from pyovn.schemas import sb
 from tests.controller.rows import OURS, feed, host, uuid
 
 SWITCH, PORT, ROW = (uuid(number) for number in (0x50, 0x51, 0x52))
-IP4, IP6, SRC4, SRC6 = 0x0A000002, 0xFD00 << 112 | 2, 0x0A000064, 0xFD00 << 112 | 0x64
+IP4 = 0x0A000002
+IP6 = 0xFD00 << 112 | 2
+SRC4 = 0x0A000064
+SRC6 = 0xFD00 << 112 | 0x64
 VM = ("02:00:00:00:00:02 10.0.0.2 fd00::2",)
 
 

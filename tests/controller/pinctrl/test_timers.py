@@ -19,7 +19,8 @@ def _names(db: Engine, ref: str) -> Iterator[str]:
 
 
 NAMES = each((sb.Chassis, _names))
-A, B = uuid(1), uuid(2)
+A = uuid(1)
+B = uuid(2)
 NAMED = {A: "a", B: "b"}
 
 

@@ -81,9 +81,11 @@ class Generator:
     """Draws random mistakes for one site."""
 
     def __init__(self, site: Site, random: Random) -> None:
-        self.site, self.random = site, random
+        self.site = site
+        self.random = random
         self.zones = {central: site.rows(central) for central in dict.fromkeys(site.centrals.values())}
-        self.referrers, self.tokens = defaultdict(list), defaultdict(set)
+        self.referrers = defaultdict(list)
+        self.tokens = defaultdict(set)
         for row in (row for tables in self.zones.values() for rows in tables.values() for row in rows.values()):
             self._index(row)
 
@@ -181,7 +183,9 @@ class Generator:
         if not filled:
             return None
         name = self.random.choice(filled)
-        value, base, start = getattr(row, name), columns[name].type.key, f"{row.__table__} {row.uuid} {name}"
+        value = getattr(row, name)
+        base = columns[name].type.key
+        start = f"{row.__table__} {row.uuid} {name}"
         if isinstance(value, dict):
             key = self.random.choice(list(value))
             label = f"replace {name}:{key}" if name in ("options", "other_config") else f"replace {name}"
@@ -201,7 +205,9 @@ class Generator:
         """Give a value to a flag, a choice or a number that has none."""
         choices = []
         for name, column in _columns(row).items():
-            settings, value, base = settings_of(nb_settings).get(f"{row.__table__}.{name}"), getattr(row, name), column.type.key
+            settings = settings_of(nb_settings).get(f"{row.__table__}.{name}")
+            value = getattr(row, name)
+            base = column.type.key
             if settings:
                 choices.append([f"{name}:{pair}" for pair in _unset(settings, value)])
             elif value is None and not base.ref_table:
@@ -273,7 +279,8 @@ class Generator:
         if not tokens:
             return "1"
         found = self.random.choice([each for each in tokens for _ in range(1 if each.lastgroup == "word" else 3)])
-        old, kind = found[0], found.lastgroup
+        old = found[0]
+        kind = found.lastgroup
         others = sorted(each for each in self.tokens[column if kind == "word" else kind] if each != old and (":" in each) == (":" in old))
         if kind == "length":
             new = self.random.choice(LENGTHS.get(old, ("24", "32")))
@@ -299,15 +306,18 @@ class Generator:
     def _on_host(self, kind: str, host: str) -> Mistake | None:
         rows = self.site.rows(host, vswitch.SCHEMA)
         ids = next(iter(rows["Open_vSwitch"].values())).external_ids
-        own, near = tuple(dict.fromkeys((host, ids["system-id"], ids["hostname"]))), ()
+        own = tuple(dict.fromkeys((host, ids["system-id"], ids["hostname"])))
+        near = ()
         if kind == "host: power or daemon":
             daemon = self.random.choice(["ovs-vswitchd", "ovn-controller", *[""] * (host not in self.zones)])
-            what, command = f"stop {daemon or 'host'}", f"stop {daemon}"
+            what = f"stop {daemon or 'host'}"
+            command = f"stop {daemon}"
         elif kind == "host: uplink":
             device = self.random.choice(sorted(row.name for row in rows["Interface"].values() if row.name.startswith("eth")))
             commands = {"link down": f"ip link set {device} down", "del-port": f"ovs-vsctl del-port {device}"}
             what, command = self.random.choice(list(commands.items()))
-            own, near = (*own, device), ("outside",)
+            own = (*own, device)
+            near = ("outside",)
         elif kind == "host: setting":
             what, command = self._setting("Open_vSwitch .", ids, _unset(vswitch_settings.HostIds, ids))
             near = ("outside",) * ("mapping" in what)
@@ -323,7 +333,8 @@ class Generator:
         return Mistake(kind, what, host, command, own, (), near)
 
     def _setting(self, record: str, ids: dict[str, str], unset: list[str]) -> tuple[str, str]:
-        key, chance = self.random.choice(sorted(ids.keys() - {"rundir"})), self.random.random()
+        key = self.random.choice(sorted(ids.keys() - {"rundir"}))
+        chance = self.random.random()
         if chance < 0.15 and unset:
             pair = self.random.choice(unset)
             return f"set {pair.partition('=')[0]}", f"ovs-vsctl set {record} external_ids:{pair}"

@@ -69,7 +69,8 @@ class HostedWires(Wires):
         super().__init__(lab, Plan(None, machines=machines))
         self._listed = {parse_mac(words[0]): words[1:] for row in lab.rows(nb.LogicalSwitchPort) for words in map(str.split, row.addresses)}
         """The addresses of each VM's port. A VM with a virtual address has them too."""
-        self._subnets, self._uplink = subnets, uplink
+        self._subnets = subnets
+        self._uplink = uplink
         self._monitor = parse_mac(lab.rows(nb.NBGlobal)[0].options.get("svc_monitor_mac", ""))
         self._to_wire = lab.lans[uplink.network].plug(("outside", "eth0"), self._from_wire)
 
@@ -77,7 +78,8 @@ class HostedWires(Wires):
         self._heard.append((OUTSIDE, parse_flow(frame)))
 
     def _tap(self, device, data):
-        flow, machine = parse_flow(data), self.machines.get(device)
+        flow = parse_flow(data)
+        machine = self.machines.get(device)
         if machine and flow[slot.ETH_SRC] == self._monitor and flow[slot.NW_PROTO] == TCP:
             if flow[slot.TCP_FLAGS] == 0x02 and flow[slot.NW_DST] == machine.v4:
                 self.network.world.after(0.001, partial(self._inject, machine, _accepting(machine, flow, data)))
@@ -136,7 +138,8 @@ def tutorial(name, random) -> Site:
 
 
 def recording(name, random) -> Site:
-    lab, operations = _lab(), []
+    lab = _lab()
+    operations = []
     tables = json.loads(gzip.decompress((RECORDINGS / f"{name}-ovnnb_db.db.gz").read_bytes()).splitlines()[3])
     for table, rows in tables.items():
         if isinstance(rows, dict) and table not in ("NB_Global", "Connection"):
@@ -155,7 +158,8 @@ GIVEN = (
 
 def _start_hosts(lab) -> dict[str, str]:
     """Give the hosts the names that the rows use, and all physical networks. Returns the host for each name."""
-    ports, hosts = lab.rows(nb.LogicalSwitchPort), list(lab.nodes)
+    ports = lab.rows(nb.LogicalSwitchPort)
+    hosts = list(lab.nodes)
     gateways = {row.chassis_name for row in (*lab.rows(nb.GatewayChassis), *lab.rows(nb.HAChassis))}
     requested = {name for port in ports if not port.type for name in port.options.get("requested-chassis", "").split(",") if name}
     chassis = dict(zip(hosts, sorted(gateways))) if not gateways <= set(hosts) else {}
@@ -187,14 +191,18 @@ def _plug(lab, hosts, random):
     """Start a VM for each port that has an IPv4 address. Returns the VMs, their ports, and the ones that have a virtual address."""
     rows = sorted(lab.rows(nb.LogicalSwitchPort), key=lambda row: row.name)
     virtual = {row.options["virtual-parents"].split(",")[0]: row.options["virtual-ip"] for row in rows if row.type == "virtual"}
-    machines, ports, announcing, spare = [], {}, [], cycle(random.sample(list(lab.nodes), 3))
+    machines = []
+    ports = {}
+    announcing = []
+    spare = cycle(random.sample(list(lab.nodes), 3))
     for row in (row for row in rows if not row.type):
         mac, address = (row.dynamic_addresses or row.addresses[0]).split()[:2]
         requested = row.options.get("requested-chassis", "").split(",")[0]
         host = hosts[requested] if requested else CENTRAL if row.name.startswith("k8s-") else next(spare)
         own = int(ip_address(virtual.get(row.name, address)))
         machines.append(Machine(f"tap{len(machines)}", host, 0, int(mac.replace(":", ""), 16), own, 0))
-        device, ids = machines[-1].name, {"iface-id": row.name, "attached-mac": format_mac(machines[-1].mac)}
+        device = machines[-1].name
+        ids = {"iface-id": row.name, "attached-mac": format_mac(machines[-1].mac)}
         ids |= {key: value for key, value in row.options.items() if key == "iface-id-ver"}
         words = " ".join(f"external_ids:{key}='\"{value}\"'" for key, value in ids.items())
         lab.must(host, f"ovs-vsctl add-port br-int {device} -- set interface {device} type=internal {words}")
@@ -216,7 +224,8 @@ def _host(kind, lab, random) -> Site:
     outside = model.Outside(segments, (model.Router("uplink", (uplink,), complete=True),), guest=tuple(guests))
     for node in lab.nodes.values():
         node.shell.files.write(OUTSIDE_FILE, format_outside(outside))
-    wires, centrals = HostedWires(lab, machines, subnets, uplink), dict.fromkeys(lab.nodes, CENTRAL)
+    wires = HostedWires(lab, machines, subnets, uplink)
+    centrals = dict.fromkeys(lab.nodes, CENTRAL)
     site = Site(kind, lab, wires, centrals, ports, list(_candidates(lab, machines, public)), announcing)
     site.settle(10)
     return site

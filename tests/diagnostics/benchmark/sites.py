@@ -87,7 +87,8 @@ class FreshWires(CloudWires):
     def description(self):
         """The router's second address answers no ARP request, so only a static MAC binding leads to it. There are no other machines."""
         outside = super().description()
-        (router,), (segment,) = outside.router, outside.segment
+        (router,) = outside.router
+        (segment,) = outside.segment
         interfaces = tuple(replace(each, mac=format_mac(OUTSIDE.mac)) for each in router.interfaces if each.address != f"{PUBLIC}2/24")
         return replace(outside, router=(replace(router, interfaces=interfaces),), segment=(replace(segment, complete=True),))
 
@@ -97,7 +98,8 @@ def _site(kind, lab, cloud, parts) -> Site:
     for machine in cloud.machines:
         if machine.name not in cloud.trunks:
             lab.must(machine.node, f"ovs-vsctl set Interface {machine.name} external_ids:attached-mac='\"{format_mac(machine.mac)}\"'")
-    outside, all_guests = wires.description(), []
+    outside = wires.description()
+    all_guests = []
     for part in parts:
         own = {machine.name: machine for machine in part.machines}
         guests = tuple(_with_gateway(cloud, guest, own[guest.port]) for guest in outside.guest if guest.port in own)

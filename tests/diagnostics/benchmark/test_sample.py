@@ -67,7 +67,8 @@ def history_of(site, question, host="node1"):
 
 def test_history_names_the_change_that_has_taken_bfd_down_but_none_for_a_fault_of_a_host():
     site = sites.build(3)
-    lab, (session,) = site.lab, (row for row in site.lab.rows(nb.BFD) if row.logical_port == "branch-backbone")
+    lab = site.lab
+    (session,) = (row for row in site.lab.rows(nb.BFD) if row.logical_port == "branch-backbone")
     lab.must("node1", f"ovn-nbctl set BFD {session.uuid} dst_ip=172.20.0.99")
     site.settle(8)
     change, reaction = history_of(site, "web1 10.0.3.10 tcp/22")["causes"]
@@ -142,7 +143,8 @@ def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
     routes = site.rows("node2")["Logical_Router_Static_Route"].values()
     (route,) = (row for row in routes if (row.ip_prefix, row.policy) == ("10.0.2.0/24", "src-ip"))
     site.lab.must("node2", f"ovn-nbctl --wait=hv clear Logical_Router_Static_Route {route.uuid} policy")
-    answer, worked = tools.why_on(site, own, "node2", ""), site.works(other)
+    answer = tools.why_on(site, own, "node2", "")
+    worked = site.works(other)
     for command in answer["remedy"]:
         site.lab.must("node2", command)
     site.settle(1)

@@ -33,7 +33,9 @@ OTHER_TOOLS_STEP = 3
 
 class Trial:
     def __init__(self, site: Site, seed: int, other_tools_step: int = OTHER_TOOLS_STEP) -> None:
-        self.site, self.seed, self.random = site, seed, Random(seed)
+        self.site = site
+        self.seed = seed
+        self.random = Random(seed)
         self.working: dict[Probe, set[str]] = {}
         """The names and addresses on the path of each working connection."""
         self.blocked: list[Probe] = []
@@ -46,7 +48,8 @@ class Trial:
 
     def prepare(self) -> dict:
         """Choose the connections, and run the tools on the unchanged network."""
-        site, wrong = self.site, []
+        site = self.site
+        wrong = []
         for central in set(site.centrals.values()):
             site.lab.must(central, "ovn-nbctl set-connection ptcp:6641")
         for probe in self._shuffled()[:MAX_TRIED]:
@@ -77,7 +80,8 @@ class Trial:
 
     def _shuffled(self) -> list[Probe]:
         """The candidates in an order in which each target, and each sort of sender, comes early."""
-        probes, seen = self.random.sample(self.site.candidates, len(self.site.candidates)), Counter()
+        probes = self.random.sample(self.site.candidates, len(self.site.candidates))
+        seen = Counter()
 
         def rank(probe: Probe) -> int:
             is_internet = probe.receiver is not None and not probe.receiver.node
@@ -101,7 +105,10 @@ class Trial:
         """The records of up to `count` kept mistakes. No kind gets more than its share, and one that rarely breaks anything is rarely
         drawn. The tools have no say in which mistakes are kept, except that the paths of `why` choose the connections to probe.
         """
-        kinds, seen, kept, tried = self.generator.kinds(), set(), Counter(), Counter()
+        kinds = self.generator.kinds()
+        seen = set()
+        kept = Counter()
+        tried = Counter()
         while kinds and self.working and kept.total() < count and len(seen) < count * MAX_ATTEMPTS:
             (kind,) = self.random.choices(kinds, [_weight(each, kept[each], tried[each]) for each in kinds])
             drawn = (self.generator.draw(kind) for _ in range(30))
@@ -152,7 +159,8 @@ class Trial:
 
     def case(self, number: int, mistake: Mistake) -> dict | None:
         """Make a mistake, and record everything about it. None if no connection near it breaks."""
-        site, random = self.site, Random(f"{self.seed} {number}")
+        site = self.site
+        random = Random(f"{self.seed} {number}")
         if not self.make(mistake):
             return None
         nearest = self._nearest(mistake, random)
@@ -258,7 +266,8 @@ class Trial:
         return result
 
     def _fixed(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int):
-        site, result = self.site, {"commands": [], "error": "", "restores": False, "closed": [], "opened": []}
+        site = self.site
+        result = {"commands": [], "error": "", "restores": False, "closed": [], "opened": []}
         result["is_guess"] = False
         for remaining in reversed(range(rounds)):
             result["is_guess"] |= bool(answer.get("guesses"))

@@ -46,6 +46,7 @@ class Zone(NamedTuple):
         return [change.new for change in rows_in(nb, self.file("nb")) if change.table is table]
 
     def why(self, words, databases=("nb", "sb")):
-        output, files = StringIO(), [f"--{database}={self.file(database)}" for database in databases]
+        output = StringIO()
+        files = [f"--{database}={self.file(database)}" for database in databases]
         status = ask.run([*files, *words.split()], {}, out=output, err=output, connect=refuse, host=_CompressedFiles())
         return Reply(status, output.getvalue())

@@ -140,7 +140,8 @@ def test_name_that_another_port_takes_too_is_ambiguous(monkeypatch, key, name):
 
 def ids_of_db1():
     port = next(row for row in NEUTRON.rows(nb.LogicalSwitchPort) if " 10.0.2.220 " in row.addresses[0])
-    ids, group = port.external_ids, port.external_ids["neutron:security_group_ids"][:36]
+    ids = port.external_ids
+    group = port.external_ids["neutron:security_group_ids"][:36]
     return {
         "project": ids["neutron:project_id"], "security group": group, "port group": f"pg_{group.replace('-', '_')}",
         "instance": ids["neutron:device_id"], "tap": f"tap{port.name[:11]}", "MAC": port.addresses[0][:17],

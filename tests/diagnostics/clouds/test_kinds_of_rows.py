@@ -125,7 +125,8 @@ def uuid(number):
     return f"{number:08}-0000-4000-8000-000000000000"
 
 
-ROUTER, GROUP = f"neutron-{uuid(1)}", f"pg_{uuid(2).replace('-', '_')}"
+ROUTER = f"neutron-{uuid(1)}"
+GROUP = f"pg_{uuid(2).replace('-', '_')}"
 
 
 def neutron(gateways=0):
@@ -191,7 +192,8 @@ def test_advice_keeps_the_row_and_the_needed_change():
 
 
 def test_rule_that_allows_outranks_a_drop_in_a_reversed_group_of_incus():
-    group, switch = "incus_acl7_ingress_reversed", "incus-net2-ls-int"
+    group = "incus_acl7_ingress_reversed"
+    switch = "incus-net2-ls-int"
     northbound = Northbound(*(port(switch, f"incus-net2-instance-{uuid(at)}-eth0", f"10.1.0.{at}") for at in (2, 3)))
     northbound.add(f"pg-add {group} incus-net2-instance-{uuid(3)}-eth0", acl(group, "to-lport", 300, f"outport == @{group} && tcp"))
     assert_advice(northbound.why("10.1.0.2 10.1.0.3 tcp/22"), "add an ingress rule with action=allow to network ACL #7")

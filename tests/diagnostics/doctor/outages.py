@@ -21,7 +21,8 @@ from tests.diagnostics.why.small_network import build
 
 DOCTOR = f"{Path(sys.executable).parent}/pyovn doctor --json --timeout=20"
 PATIENCE_S = 60
-SETTING, BINDING = "ovs-vsctl set open . external_ids:", "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip={})"
+SETTING = "ovs-vsctl set open . external_ids:"
+BINDING = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip={})"
 WIRES = "the network between the hosts"
 FIREWALL = (
     "nft 'add table bridge t; add chain bridge t c { type filter hook forward priority 0; }; add rule bridge t c udp dport 6081 drop'"
@@ -144,7 +145,8 @@ def cause(net, outage):
 
 
 def main(names):
-    net, failures = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path"), 0
+    net = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path")
+    failures = 0
     topology_file.build(topology_file.read("hosts = 2"), net)
     build(net)
     net.must("node1", "ovn-nbctl lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'")

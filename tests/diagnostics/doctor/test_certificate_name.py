@@ -12,7 +12,8 @@ REFUSAL = (
     '\\"ovn-controller\\" prohibit modification of table \\"Port_Binding\\".","error":"permission error"}'
 )
 WITH_ROLE = {"Connection": [{"target": "pssl:6642", "role": "ovn-controller"}]}
-BEHIND, UNREGISTERED = {"Chassis_Private": [{"name": "host1", "nb_cfg": 4}]}, {"Chassis": [], "Chassis_Private": []}
+BEHIND = {"Chassis_Private": [{"name": "host1", "nb_cfg": 4}]}
+UNREGISTERED = {"Chassis": [], "Chassis_Private": []}
 WRONG_NAME = "the southbound database refuses the writes of ovn-controller, because its certificate is not for host1"
 
 

@@ -54,7 +54,8 @@ def test_missing_device_of_an_instance_is_only_a_note(monkeypatch, ids, devices,
     node = with_interface(ids, "could not open network device tap", devices)
     node.system.close = lambda: None
     monkeypatch.setattr(doctor, "examine", lambda *_, **__: [result_of("VM devices", ports.devices, node)])
-    text, data = StringIO(), StringIO()
+    text = StringIO()
+    data = StringIO()
     assert [doctor.run(words, {}, lambda _: node.system, out, out) for words, out in (([], text), (["--json"], data))] == [status] * 2
     assert text.getvalue().startswith("fault: " if status else "note: the device tap of vm is missing, which is normal if")
     (check,) = json.loads(data.getvalue())["checks"]

@@ -116,7 +116,8 @@ def endpoint(mtu, *, is_pinned=False, **more):
     return interface("end", mtu, "internal", mtu_request=mtu if is_pinned else [], **more)
 
 
-WIDER, PINNED = "ip link set eth0 mtu 1500", "ovs-vsctl set Interface end mtu_request=1500"
+WIDER = "ip link set eth0 mtu 1500"
+PINNED = "ovs-vsctl set Interface end mtu_request=1500"
 UNDERLAYS = {
     "follows its member": ([endpoint(1450), interface("eth0", 1450)], "", [WIDER]),
     "follows a spare": ([endpoint(1400), interface("eth0", 1500), UNUSED[1]], "", ["ip link set spare mtu 1500"]),

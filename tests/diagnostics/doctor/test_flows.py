@@ -10,7 +10,8 @@ from pyovn.openflow.channel import LocalChannel
 from pyovn.openflow.message import FlowStatsReply
 from tests.diagnostics.test_catalogue import lab_with, pings
 
-OFCTL, APPCTL = "ovs-ofctl -O OpenFlow15", "ovn-appctl -t ovn-controller"
+OFCTL = "ovs-ofctl -O OpenFlow15"
+APPCTL = "ovn-appctl -t ovn-controller"
 
 
 def check(lab, host="node2"):
@@ -32,7 +33,8 @@ def is_clean(result):
 )
 def test_changed_flow_is_named_and_the_fixes_work(change, fault, is_added):
     lab = lab_with(f"node2# {OFCTL} {change}")
-    result, port = check(lab), lab.must("node2", "ovs-vsctl get Interface vm3 ofport").strip()
+    result = check(lab)
+    port = lab.must("node2", "ovs-vsctl get Interface vm3 ofport").strip()
     assert not pings(lab, "10.0.1.3")
     assert [each["problem"].startswith(fault) for each in result["faults"]] == [True] * bool(fault) and len(result["notes"]) == is_added
     for each in (*result["faults"], *result["notes"]):
@@ -48,7 +50,9 @@ def test_learned_flows_are_expected():
 
 
 def test_updates_go_on_during_a_comparison_and_are_no_difference(monkeypatch):
-    lab, held, send = lab_with("acl-add web to-lport 9 udp drop"), [], LocalChannel.send
+    lab = lab_with("acl-add web to-lport 9 udp drop")
+    held = []
+    send = LocalChannel.send
 
     def hold_dump(channel, message, xid=None):
         return held.append((channel, message, xid)) if isinstance(message, FlowStatsReply) else send(channel, message, xid)

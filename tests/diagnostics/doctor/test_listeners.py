@@ -12,7 +12,9 @@ from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 
 CA = "/etc/ovn/pki/switchca"
 INVITED = {f"{CA}/index.txt": "V\t361225083811Z\t\tDE8A\tunknown\t/O=Open vSwitch/OU=Open vSwitch certifier/CN=host2\n"}
-NO_LISTENER, NO_HOST, CLOSED = "does not listen on the network", "no other host is registered", "does not listen at"
+NO_LISTENER = "does not listen on the network"
+NO_HOST = "no other host is registered"
+CLOSED = "does not listen at"
 FROM_TABLE = "db:OVN_Southbound,SB_Global,connections"
 BEHIND = {"SB_Global": [{"nb_cfg": 2, "options": {}}], "Chassis_Private": [{"name": "host2", "nb_cfg": 1}]}
 
@@ -90,7 +92,8 @@ class Central:
         pass
 
 
-LOCAL, REMOTE = chassis("host1", "192.0.2.1"), chassis("host2", "192.0.2.2")
+LOCAL = chassis("host1", "192.0.2.1")
+REMOTE = chassis("host2", "192.0.2.2")
 ONLY_IPV6 = {"ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"local": "127.0.0.1"}, {"local": "2001:db8::1"}]}])}
 CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),

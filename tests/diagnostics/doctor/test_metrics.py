@@ -125,7 +125,8 @@ def test_concurrent_scrapes_share_one_metrics_collection():
     clients = [Browser(exporter, number) for number in (1, 2, 3)]
     assert [client.send(REQUEST) for client in clients] == [[], [], []] and len(collections) == 1
     exporter.receive(2, Closed(""), 0.0)
-    collections[0].text, collections[0].done = "a 1\n", True
+    collections[0].text = "a 1\n"
+    collections[0].done = True
     exporter.tick(exporter.due())
     assert [(number, data.endswith(b"\r\n\r\na 1\n")) for number, data in exporter.take()] == [(1, True), (3, True)]
     clients[0].send(REQUEST)
@@ -187,7 +188,8 @@ def test_uplink_metric_follows_the_links_of_each_mapped_bridge():
     lab = in_lab()
     lab.must("node2", "ip link add up0 type veth peer name up1; ip link set up0 up; ip link set up1 up")
     lab.must("node2", "ovs-vsctl add-br br-a -- add-port br-a up0 -- set open . external_ids:ovn-bridge-mappings=a:br-a,b:br-typo")
-    name, before = 'ovn_uplink_up{bridge="br-a",network="a"}', values(LabSystem(lab))
+    name = 'ovn_uplink_up{bridge="br-a",network="a"}'
+    before = values(LabSystem(lab))
     lab.must("node2", "ip link set up0 down; sleep 2")
     assert (before[name], values(LabSystem(lab))[name], before['ovn_uplink_up{bridge="br-typo",network="b"}']) == (1, 0, 0)
 

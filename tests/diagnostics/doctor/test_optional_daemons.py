@@ -9,14 +9,17 @@ from tests.diagnostics.doctor.test_listeners import Central
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab
 
-STALE, HUNG = CannotCheck('cannot read pidfile "x.pid" (No such process)'), NoAnswer("no answer within 2 s")
-OTHER_SOCKET, UPSTREAM = CannotCheck("No such file or directory"), CannotCheck('"tunnels/problems" is not a valid command')
+STALE = CannotCheck('cannot read pidfile "x.pid" (No such process)')
+HUNG = NoAnswer("no answer within 2 s")
+OTHER_SOCKET = CannotCheck("No such file or directory")
+UPSTREAM = CannotCheck('"tunnels/problems" is not a valid command')
 STOPPED = "tunnels may be unencrypted until strongSwan accepts the configuration: swanctl --list-conns: Connection refused\n"
 
 
 def result_of(check, system, daemon, reply):
     """The result of a check on a machine where `daemon` has a pid file and gives this reply; None if the check does not run."""
-    ask, exists = system.ask, system.exists
+    ask = system.ask
+    exists = system.exists
 
     def answer(asked, *words):
         if asked == daemon and isinstance(reply, Exception):

@@ -12,13 +12,16 @@ OTHER_TYPE = "no tunnel between far and this host: far has vxlan and this host h
 
 def link(router, switch, gateway="", kind="patch"):
     """The port bindings between a router and a switch."""
-    port, side, owner = f"{router}-{switch}", f"{switch}-{router}", gateway * (kind == "l3gateway")
+    port = f"{router}-{switch}"
+    side = f"{switch}-{router}"
+    owner = gateway * (kind == "l3gateway")
     redirect = {"chassis-redirect-port": f"cr-{port}"} if gateway and not owner else {}
     rows = [binding(port, kind, router, owner, peer=side, **redirect), binding(side, kind, switch, owner, peer=port)]
     return rows + [binding(f"cr-{port}", "chassisredirect", router, gateway)] * bool(redirect)
 
 
-VM, BY_OVN_IC = binding("vm", "", "web", "here"), binding("ts-far", "remote", "ts", "far")
+VM = binding("vm", "", "web", "here")
+BY_OVN_IC = binding("ts-far", "remote", "ts", "far")
 BY_CMS = BY_OVN_IC | {"options": {"requested-chassis": "far"}}
 NEEDS_TUNNEL = {
     "gateway port": [BY_OVN_IC, *link("r", "ts", "here")],
@@ -66,7 +69,8 @@ def host(bindings, *, flag="false", ends=("192.0.2.2",), types=("geneve",), zone
 
 @pytest.mark.parametrize("name", NEEDS_TUNNEL | NEEDS_NONE)
 def test_missing_tunnel_to_another_zone_is_reported_only_if_the_host_needs_it(name):
-    bindings, is_needed = (NEEDS_TUNNEL | NEEDS_NONE)[name], name in NEEDS_TUNNEL
+    bindings = (NEEDS_TUNNEL | NEEDS_NONE)[name]
+    is_needed = name in NEEDS_TUNNEL
     assert findings(bindings) == [NO_TUNNEL] * is_needed
     assert findings(bindings, flag="true", types=["vxlan"]) == [OTHER_TYPE] * is_needed
     assert findings(bindings, types=["vxlan"]) == [NO_TUNNEL, OTHER_TYPE] * is_needed

@@ -17,8 +17,12 @@ from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
 from tests.diagnostics.why.small_network import in_lab
 
-RIGHT, WRONG, IP = "02:00:00:00:01:03", "02:00:00:00:01:77", "10.0.1.3"
-ANSWERED, LOST, REFUSED = Exit(0, ""), Exit(1, ""), Exit(2, "ping: socket: Operation not permitted")
+RIGHT = "02:00:00:00:01:03"
+WRONG = "02:00:00:00:01:77"
+IP = "10.0.1.3"
+ANSWERED = Exit(0, "")
+LOST = Exit(1, "")
+REFUSED = Exit(2, "ping: socket: Operation not permitted")
 
 
 @pytest.fixture(scope="module")
@@ -193,7 +197,8 @@ def test_silent_peers_are_pinged_together():
     lab = in_lab()
     lab.must("node1", "ovn-sbctl " + " -- ".join(f"chassis-add old{at} geneve 192.168.0.{at}" for at in (101, 102, 103)))
     lab.wait(1)
-    system, batches = LabSystem(lab), []
+    system = LabSystem(lab)
+    batches = []
     system.replies |= {f"ip -j route get 192.168.0.{at}": '[{"dev": "ens3", "gateway": "192.168.0.9"}]' for at in (101, 102, 103)}
     system.run_together = lambda commands: batches.append(len(commands)) or [LOST if "0.10" in c[-1] else ANSWERED for c in commands]
     assert result_of("path MTUs", path_mtus, Node(system, {}, {})).not_checked.startswith("no reply to pings from 192.168.0.101")

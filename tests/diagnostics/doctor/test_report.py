@@ -32,7 +32,9 @@ class LabSystem:
     """
 
     def __init__(self, lab):
-        self.lab, self.arguments, self.files = lab, [], []
+        self.lab = lab
+        self.arguments = []
+        self.files = []
         self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
         self.replies["text of /proc/net/unix"] = "0: 00000002 00000000 00010000 0001 01 65 /run/openvswitch/ovs-vswitchd.7.ctl"
 
@@ -284,7 +286,8 @@ def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
 
 
 def test_doctor_waits_only_once_when_several_daemons_lag_behind_nb_cfg():
-    lab, waits = in_lab(), []
+    lab = in_lab()
+    waits = []
     system = LabSystem(lab)
     system.sleep, system.now = waits.append, lambda: NEW_YEAR + sum(waits)
     lab.must("node1", "ovn-appctl -t ovn-controller debug/pause && ovn-nbctl --wait=sb sync && ovn-nbctl --wait=sb ls-add new")
@@ -489,7 +492,8 @@ def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
 
 
 def test_central_node_is_checked_although_the_environment_lists_all_cluster_members():
-    lab, members = in_lab(), "tcp:192.168.0.1:6641,tcp:192.168.0.2:6641"
+    lab = in_lab()
+    members = "tcp:192.168.0.1:6641,tcp:192.168.0.2:6641"
     assert "central daemons" in lab.sh("node1", f"OVN_NB_DB={members} pyovn doctor").out
 
 

@@ -28,7 +28,8 @@ vm:
 router:
   r1: {switches: [red, blue, empty], outside: 172.16.0.10/24, gateway: node1}
 """
-HOSTS, VLANS = ("node1", "node2", "node3", "node4"), {"red": 101, "blue": 102, "empty": 103}
+HOSTS = ("node1", "node2", "node3", "node4")
+VLANS = {"red": 101, "blue": 102, "empty": 103}
 PINGS = (("a", "10.0.2.2"), ("b", "10.0.1.2"), ("a", "172.16.0.1"), ("b", "172.16.0.1"))
 SETTING = "ovs-vsctl set open . external_ids:"
 BRIDGED = "lrp-set-redirect-type r1-outside bridged"
@@ -97,7 +98,9 @@ def shared():
 
 @pytest.mark.parametrize("name", CLOUDS)
 def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(shared, name):
-    lab, lost, reported = shared(name), set(), set()
+    lab = shared(name)
+    lost = set()
+    reported = set()
     # A host is always taken to need the VLANs of its own VMs.
     for host, vlan in sorted(set(product(HOSTS, (0, *VLANS.values()))) - {("node2", 101), ("node3", 102)}):
         lab.must(host, f"ovs-vsctl set Port eth1 trunks={','.join(str(each) for each in (0, *VLANS.values()) if each != vlan)}")
@@ -198,7 +201,8 @@ def with_dhcp():
 
 
 def test_rows_for_routing_are_read_only_once(with_dhcp):
-    system, asked = LabSystem(with_dhcp), Counter()
+    system = LabSystem(with_dhcp)
+    asked = Counter()
     connect = system.database
 
     def counting(*arguments):
@@ -247,7 +251,8 @@ MTUS = {
 
 @pytest.mark.parametrize("name", MTUS)
 def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(with_dhcp, name):
-    (changes, kind, words), system = MTUS[name], LabSystem(with_dhcp)
+    changes, kind, words = MTUS[name]
+    system = LabSystem(with_dhcp)
     system.replies |= {f"ip -j route get 192.168.0.{last}": '[{"dev": "ens3"}]' for last in (3, 4)}
     system.replies["ip -j address"] = json.dumps([DEVICES[0] | {"mtu": 1500}])
     uuid = with_dhcp.must("node1", "ovn-nbctl dhcp-options-list").strip()

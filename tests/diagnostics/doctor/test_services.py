@@ -13,7 +13,8 @@ from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.programs.client.local_system import LocalSystem
 
-KOLLA, MICROOVN = "/etc/kolla/ovn-northd", "/var/snap/microovn/common/run"
+KOLLA = "/etc/kolla/ovn-northd"
+MICROOVN = "/var/snap/microovn/common/run"
 START_NORTHD = command("ovn-ctl", "start_northd")
 
 

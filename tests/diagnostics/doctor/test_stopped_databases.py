@@ -14,7 +14,8 @@ from tests.diagnostics.doctor.test_listeners import Central
 
 ENV = {"OVN_RUNDIR": "/var/run/ovn"}
 CLUSTER = {"OVN_NB_DB": "tcp:192.0.2.8:6641,tcp:192.0.2.9:6641", "OVN_SB_DB": "tcp:192.0.2.8:6642,tcp:192.0.2.9:6642"}
-LOCAL, REMOTE = "unix:/var/run/ovn/ovnsb_db.sock", "ssl:192.0.2.9:6642"
+LOCAL = "unix:/var/run/ovn/ovnsb_db.sock"
+REMOTE = "ssl:192.0.2.9:6642"
 
 
 class Stopped(Central):

@@ -30,7 +30,9 @@ class Page:
         )
         os.close(commands)
         os.close(answers)
-        self._buffer, self._count, self._session = b"", 0, ""
+        self._buffer = b""
+        self._count = 0
+        self._session = ""
         self.messages: list[str] = []
         """The page's console output and errors."""
         target = self._call("Target.createTarget", url="about:blank")

@@ -49,27 +49,29 @@ def _group(key: str, name: str, ports: list[str], rules: list[tuple[str, int, st
 
 def _tenant(number: int) -> Iterator[dict[str, Any]]:
     name, high, low = f"t{number}", *divmod(number + 2, 256)
-    router, mac = f"{name}-router", f"fa:16:{high:02x}:{low:02x}"
+    router = f"{name}-router"
+    mac = f"fa:16:{high:02x}:{low:02x}"
     groups = {tier: f"pg_{uuid_of(f'{name}-sg-{tier}').replace('-', '_')}" for tier in ("web", "db")}
     allowed = {
         "web": [f"ip4 && ip4.src == 0.0.0.0/0 && tcp && tcp.dst == {port}" for port in (22, 80, 443)],
         "db": [f"ip4 && ip4.src == ${groups['web']}_ip4 && tcp && tcp.dst == {port}" for port in (5432, 6379)],
     }
     for subnet, tier in enumerate(groups):
-        switch, vms = f"{name}-{tier}", [f"{name}-{tier}{each}" for each in range(1, VMS + 1)]
+        switch = f"{name}-{tier}"
+        vms = [f"{name}-{tier}{each}" for each in range(1, VMS + 1)]
         for host, vm in enumerate(vms, 11):
-            own, ids = (
-                f"{mac}:0{subnet}:{host} 10.0.{subnet}.{host}",
-                {"neutron:port_name": vm, "neutron:project_id": uuid_of(name).replace("-", "")},
-            )
+            own = f"{mac}:0{subnet}:{host} 10.0.{subnet}.{host}"
+            ids = {"neutron:port_name": vm, "neutron:project_id": uuid_of(name).replace("-", "")}
             yield _insert("Logical_Switch_Port", vm, name=uuid_of(vm), addresses=own, port_security=own, external_ids=ids)
         yield from _link(router, switch, f"{mac}:0{subnet}:01", f"10.0.{subnet}.1/24")
-        ports, ids = [*vms, f"to-lrp-{router}-{switch}"], {"neutron:network_name": switch}
+        ports = [*vms, f"to-lrp-{router}-{switch}"]
+        ids = {"neutron:network_name": switch}
         yield _insert("Logical_Switch", switch, name=f"neutron-{uuid_of(switch)}", ports=ports, external_ids=ids)
         rules = [("from-lport", 1002, "ip4", "allow-related"), *(("to-lport", 1002, match, "allow-related") for match in allowed[tier])]
         yield from _group(f"{name}-sg-{tier}", groups[tier], vms, rules)
     yield from _link(router, "public", f"{mac}:09:01", f"172.16.{high}.{low}/16")
-    ports, ids = [f"lrp-{router}-{switch}" for switch in (f"{name}-web", f"{name}-db", "public")], {"neutron:router_name": router}
+    ports = [f"lrp-{router}-{switch}" for switch in (f"{name}-web", f"{name}-db", "public")]
+    ids = {"neutron:router_name": router}
     yield _insert("Gateway_Chassis", f"{name}-gateway", name=f"{name}-gateway", chassis_name="host0", priority=1)
     yield {
         "op": "update",

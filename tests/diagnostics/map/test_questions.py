@@ -18,7 +18,8 @@ from tests.diagnostics.why.small_network import in_lab
 
 def test_network_is_compiled_again_only_after_a_change(monkeypatch):
     monkeypatch.setattr(program, "Preview", compile_network := Mock(wraps=program.Preview))
-    store, answers = scratch(nb), Queue()
+    store = scratch(nb)
+    answers = Queue()
     rows = [{"name": f"vm{number}", "addresses": f"02:00:00:00:00:0{number} 10.0.0.{number}"} for number in (1, 2)]
     ports = [{"op": "insert", "table": "Logical_Switch_Port", "uuid-name": row["name"], "row": row} for row in rows]
     switch = {"name": "web", "ports": ["set", [["named-uuid", row["name"]] for row in rows]]}
@@ -37,7 +38,8 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
 
 @pytest.mark.long
 def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
-    lab, answers = in_lab(), Queue()
+    lab = in_lab()
+    answers = Queue()
     lab.must("node1", "ovn-nbctl --wait=hv acl-add db to-lport 1 ip drop")
     server = lab.nodes["node1"].central.databases
     stores = [scratch(module, without_flows(server.connect("map"), module)) for module in (nb, sb)]

@@ -21,7 +21,8 @@ class Browser:
     """A simulated client connection to a site."""
 
     def __init__(self, site: Site, number: int = 1) -> None:
-        self.site, self.number = site, number
+        self.site = site
+        self.number = number
         site.receive(number, Opened("browser"), 0.0)
 
     def send(self, text: str) -> list[bytes | Close]:
@@ -74,7 +75,8 @@ def test_state_endpoint_reflects_database_changes(site, network):
     network.run("ovn-nbctl set Logical_Switch web other_config:mcast_snop=true")
     again = json.loads(gzip.decompress(browser.get("/state", Accept_Encoding="gzip, br")[1]))
     assert again["number"] > state["number"]
-    ((problem,), web) = again["problems"], next(port["places"][0] for port in state["ports"] if port["title"] == "vm1")
+    (problem,) = again["problems"]
+    web = next(port["places"][0] for port in state["ports"] if port["title"] == "vm1")
     assert problem["place"] == web
     assert problem["text"].startswith("Logical_Switch web: other_config:mcast_snop has no effect")
 
@@ -156,14 +158,16 @@ def test_head_requests_are_answered_and_oversized_requests_close_the_connection(
 
 
 def test_fragmented_and_pipelined_requests_are_answered(site):
-    browser, request = Browser(site), "GET /icon.svg HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    browser = Browser(site)
+    request = "GET /icon.svg HTTP/1.1\r\nHost: localhost\r\n\r\n"
     assert browser.send(request[:20]) == []
     answers = browser.send(request[20:] + request + request[:5])
     assert [data.split()[1] for data in answers] == [b"200", b"200"]
 
 
 def test_event_stream_reports_database_changes_and_idle_connections_are_closed(site, network):
-    watcher, silent = Browser(site), Browser(site, 2)
+    watcher = Browser(site)
+    silent = Browser(site, 2)
     (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert b"text/event-stream" in head
     site.tick(1.0)

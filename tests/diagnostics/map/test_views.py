@@ -29,7 +29,8 @@ def cluster():
     acls = RuleSet("acls", "ACL", "", tuple(Rule(f"acl{port}", "to-lport 1 drop", f"tcp.dst == {port}") for port in range(50)))
 
     def pod(node, number):
-        name, namespace = f"pod-{node}-{number}", "few" if node < 2 and not number else "all"
+        name = f"pod-{node}-{number}"
+        namespace = "few" if node < 2 and not number else "all"
         return ShownPort(name, name, f"node{node}", (f"10.0.{node}.{number}",), "", "up", (WRONG,) * (name == "pod-9-3"), "", namespace)
 
     nodes = [Element(f"s{n}", "switch", f"node{n}", (), tuple(pod(n, each) for each in range(20)), (), (acls,)) for n in range(NODES)]

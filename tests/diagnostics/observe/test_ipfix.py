@@ -17,7 +17,8 @@ vm:
   vm1: {switch: web, host: node1}
   vm2: {switch: web, host: node1}
 """
-APP, POINT = 42, 1001
+APP = 42
+POINT = 1001
 
 
 def sampling(probability=65535, settings=""):
@@ -43,7 +44,8 @@ def decoded(frames, tmp_path, *fields):
 
 def test_records_have_the_acl_observation_point_and_the_packet_fields(tmp_path):
     net = sampling(settings="cache_active_timeout=5 cache_max_flows=100")
-    vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
+    vm1 = net.vms["vm1"]
+    vm2 = net.vms["vm2"]
     with net.capture("node2", "udp.dst == 4739") as frames:
         for packet in ("ip4", "ip4", "ip4", "ip6"):
             vm1.send(f"{packet} && udp.src == 1000 && udp.dst == 53", to=vm2, payload=bytes(72))

@@ -121,7 +121,8 @@ def test_drop_by_an_acl_that_has_just_been_deleted_is_not_blamed_on_the_default(
 
 
 def test_spoofed_packet_is_attributed_to_its_port(net):
-    vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
+    vm1 = net.vms["vm1"]
+    vm2 = net.vms["vm2"]
     net.nbctl("lsp-set-port-security", "vm1", f"{vm1.mac} {vm1.address}")
     expected = f"vm1 → db1  udp/9  dropped  port security on switch web: the sender may not use {vm1.mac} {vm2.address}"
     assert seen(net, send(net, f"ip4.src == {vm2.address} && udp.dst == 9"), "--dropped") == [expected]

@@ -18,7 +18,8 @@ from tests.diagnostics.reach.networks import read
 @pytest.mark.parametrize("seed", range(8))
 def test_defaults_give_the_same_table_when_they_are_passed_back(seed):
     add_options(cloud := plan_cloud(seed))
-    lab, terms = bring_up(cloud), SurveyTerms(parse_traffic(["tcp/80"]), by_aliases=True)
+    lab = bring_up(cloud)
+    terms = SurveyTerms(parse_traffic(["tcp/80"]), by_aliases=True)
     printed = parse_outside("printed", format_outside(whole_outside(read(lab))))
     guessed, stated = (table_of(network, "any", "any", terms) for network in (read(lab), read(lab, printed)))
     assert (guessed.passes, guessed.nothing, guessed.unknown) == (stated.passes, stated.nothing, stated.unknown)

@@ -6,7 +6,8 @@ from hypothesis import strategies as st
 
 from pyovn.diagnostics.picture.matches import shortened
 
-WEB, DB = "pg_e5de3809_ab6b_58a1_9c2d_0123456789ab", "pg_ee3b4afa_b0be_570c_a26e_69f49fdc0cbf"
+WEB = "pg_e5de3809_ab6b_58a1_9c2d_0123456789ab"
+DB = "pg_ee3b4afa_b0be_570c_a26e_69f49fdc0cbf"
 ADDRESSES = ", ".join(f"10.0.0.{number}" for number in range(10))
 
 

@@ -16,7 +16,8 @@ from pyovn.packet.address import parse_mac
 from pyovn.programs.client.local_system import LocalSystem
 from tests.waiting import eventually
 
-MAC, OWN = "02:00:00:00:00:fe", parse_mac("02:00:00:00:00:01")
+MAC = "02:00:00:00:00:fe"
+OWN = parse_mac("02:00:00:00:00:01")
 
 
 def ip(*commands):

@@ -54,7 +54,9 @@ class Changes:
     """Makes up commands for `ovn-nbctl` that an operator might run by mistake. Most take a value from another row."""
 
     def __init__(self, lab, cloud):
-        self.lab, self.cloud, self.choice = lab, cloud, cloud.random.choice
+        self.lab = lab
+        self.cloud = cloud
+        self.choice = cloud.random.choice
 
     def _read(self, command):
         return self.lab.must(HOSTS[0], f"ovn-nbctl {command}").strip()
@@ -67,7 +69,8 @@ class Changes:
 
     def member(self):
         table = self.choice(list(MEMBERS))
-        column, row = self.choice(MEMBERS[table].split()), self._row(table)
+        column = self.choice(MEMBERS[table].split())
+        row = self._row(table)
         member = self.choice(self._read(f"--bare --columns={column} list {table} {row}").split())
         is_shared = column in ("acls", "load_balancer") or table == "Port_Group"
         return (
@@ -89,8 +92,11 @@ class Changes:
     def copy(self):
         """Add a copy of a rule in which one column differs."""
         table = self.choice(list(RULES))
-        (owner, holding), columns = RULES[table][0].split(), RULES[table][1].split()
-        row, other, differing = self._row(table), self._row(table), self.choice(columns)
+        owner, holding = RULES[table][0].split()
+        columns = RULES[table][1].split()
+        row = self._row(table)
+        other = self._row(table)
+        differing = self.choice(columns)
         values = " ".join(self._value(table, other if column == differing else row, column) for column in columns)
         holder = self.choice(self._read(f"--bare --columns=_uuid find {owner} '{holding}{{>=}}{row}'").split())
         return f"--id=@copy create {table} {values} -- add {owner} {holder} {holding} @copy"
@@ -98,10 +104,12 @@ class Changes:
     def typo(self):
         """Change an address in a rule: to another address of the cloud, or in one number."""
         table = self.choice(list(RULES))
-        row, column = self._row(table), self.choice(RULES[table][1].split())
+        row = self._row(table)
+        column = self.choice(RULES[table][1].split())
         value = self._value(table, row, column)
         address = self.choice(ADDRESS.findall(value))
-        numbers, at = address.split("."), self.choice(range(4))
+        numbers = address.split(".")
+        at = self.choice(range(4))
         mistyped = ".".join([*numbers[:at], str(int(numbers[at]) ^ 1), *numbers[at + 1 :]])
         return f"set {table} {row} {value.replace(address, self.choice((mistyped, self._address())), 1)}"
 
@@ -111,8 +119,12 @@ class Changes:
 
     def reuse(self):
         """Add a port, a NAT rule, a VIP or a route with an address that is in use."""
-        router, switch, name = self._row("Logical_Router"), self._row("Logical_Switch"), f"new{self.cloud.random.getrandbits(24)}"
-        one, other, mac = self._address(), self._address(), f"02:00:00:77:00:{self.choice(range(256)):02x}"
+        router = self._row("Logical_Router")
+        switch = self._row("Logical_Switch")
+        name = f"new{self.cloud.random.getrandbits(24)}"
+        one = self._address()
+        other = self._address()
+        mac = f"02:00:00:77:00:{self.choice(range(256)):02x}"
         holder = self.choice((f"lr-lb-add {router}", f"ls-lb-add {switch}"))
         return self.choice(
             (
@@ -184,7 +196,8 @@ def _connections(cloud):
 
 def _expect(wires, cloud):
     """Write an expectations file with lines that hold, and return them, each with its connection."""
-    lab, lines = wires.network, {word: {} for word in EXPECTATIONS}
+    lab = wires.network
+    lines = {word: {} for word in EXPECTATIONS}
     for connection in _connections(cloud)[:60]:
         for word, found in lines.items():
             line = f"{word} {_words(connection)}"
@@ -214,7 +227,11 @@ def change(seed, count):
     """Make random changes in the network for `seed`. Returns the number of each kind of result, and a line for each wrong one."""
     cloud = plan_cloud(seed)
     lab = bring_up(cloud)
-    wires, changes, results, wrong, made = CloudWires(lab, cloud), Changes(lab, cloud), Counter(), [], []
+    wires = CloudWires(lab, cloud)
+    changes = Changes(lab, cloud)
+    results = Counter()
+    wrong = []
+    made = []
     lines = _expect(wires, cloud)
     while lines and results.total() < count and not wrong:
         command, may_force = changes.next()

@@ -60,7 +60,8 @@ def add_options(cloud):
 
 
 def _second_subnet(cloud):
-    machine, address = cloud.add_machine(PROVIDER, 30), f"{SECOND_SUBNET}30"
+    machine = cloud.add_machine(PROVIDER, 30)
+    address = f"{SECOND_SUBNET}30"
     cloud.machines[-1] = replace(machine, v4=int(ip_address(address)))
     own = f"{format_mac(machine.mac)} {address} {str(ip_address(machine.v6)) * cloud.has_ipv6}".strip()
     cloud.run(f"lsp-set-addresses {machine.name} '{own}'", f"lsp-set-port-security {machine.name} '{own}'")
@@ -69,7 +70,8 @@ def _second_subnet(cloud):
 def _dhcp(cloud):
     """Give each VM the first address of its subnet as its router. On the provider network, that is the physical router."""
     for machine in cloud.machines:
-        subnet, router = ip_address(machine.v4 >> 8 << 8), ip_address(machine.v4 >> 8 << 8 | 1)
+        subnet = ip_address(machine.v4 >> 8 << 8)
+        router = ip_address(machine.v4 >> 8 << 8 | 1)
         options = f"options:router={router} options:server_id={router} options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
         cloud.run(f"--id=@{machine.name} create DHCP_Options cidr={subnet}/24 {options}")
         cloud.run(f"set Logical_Switch_Port {machine.name} dhcpv4_options=@{machine.name}")
@@ -106,7 +108,8 @@ def _address_set(cloud, name):
 def switch_acls(cloud):
     """Add a switch ACL with an address set, a label and a rate-limited log."""
     _address_set(cloud, "listed")
-    switch, verdict = f"s{_tenant_machine(cloud)[0].switch}", cloud.random.choice(("drop", "reject", "allow-related"))
+    switch = f"s{_tenant_machine(cloud)[0].switch}"
+    verdict = cloud.random.choice(("drop", "reject", "allow-related"))
     label = "--label=7" * (verdict == "allow-related")
     cloud.run("meter-add logs drop 10 pktps")
     cloud.run(f"--log --severity=info --name=listed --meter=logs {label} acl-add {switch} to-lport 2000 'ip4.src == $listed' {verdict}")
@@ -125,7 +128,8 @@ def marked_packets(cloud):
 
 
 def rerouting_policy(cloud):
-    (router, port), machine = _uplink(cloud), cloud.random.choice(cloud.machines)
+    router, port = _uplink(cloud)
+    machine = cloud.random.choice(cloud.machines)
     hops = ",".join(cloud.some(_next_hops(cloud, port)))
     row = (
         f"priority=800 action=reroute nexthops={hops} options:pkt_mark=6 match='\"{_from(machine)}\"' {'output_port=@out' * cloud.chance()}"
@@ -160,7 +164,8 @@ def route_options(cloud):
 
 def other_routes(cloud):
     """Add a route that discards the packets for one VM, sometimes in a route table that only some ports use."""
-    router, other = _tenant_machine(cloud)[1], cloud.random.choice(cloud.machines)
+    router = _tenant_machine(cloud)[1]
+    other = cloud.random.choice(cloud.machines)
     table = "--route-table=blue" * cloud.chance()
     cloud.run(f"--may-exist {table} lr-route-add {router} {ip_address(other.v4)}/32 discard")
 
@@ -261,7 +266,8 @@ def trunk(cloud):
 def virtual_port(cloud):
     """Add a VM that uses only its virtual address, and claims it by ARP."""
     switch = _tenant_machine(cloud)[0].switch
-    machine, address = cloud.add_machine(switch, 41), f"10.0.{switch}.141"
+    machine = cloud.add_machine(switch, 41)
+    address = f"10.0.{switch}.141"
     cloud.machines[-1] = replace(machine, v4=int(ip_address(address)))
     cloud.run(f"lsp-set-port-security {machine.name}", f"lsp-add s{switch} vip", f"lsp-set-addresses vip 'fa:16:3e:00:ff:ff {address}'")
     cloud.run(f"set Logical_Switch_Port vip type=virtual options:virtual-ip={address} options:virtual-parents={machine.name}")

@@ -70,7 +70,8 @@ class CloudWires(Wires):
         self.machines["internet"] = OUTSIDE
         # A load balancer with affinity drops the first packet of a client while it stores the backend.
         self.attempts = 1 + any("affinity_timeout" in command for command in cloud.commands)
-        self._tag, self.routes_vlans = _tag(cloud.vlan), False
+        self._tag = _tag(cloud.vlan)
+        self.routes_vlans = False
         self.on_vlans = {each.name: each for each in cloud.machines if each.switch in cloud.tenant_vlans}
         # The flows do not show the subnets of a disabled router, so such a cloud gets no servers.
         is_disabled = any("enabled=false" in each for each in cloud.commands if "Logical_Router " in each)
@@ -99,7 +100,8 @@ class CloudWires(Wires):
 
     def description(self):
         """The model of the outside that these wires implement."""
-        cloud, networks = self.plan, tuple(sorted({"physnet", *self.plan.racks.values()}))
+        cloud = self.plan
+        networks = tuple(sorted({"physnet", *self.plan.racks.values()}))
         addresses = [*cloud.networks(PROVIDER, 1).split(), f"{PUBLIC}2/24", f"{SECOND_SUBNET}1/24"]
         interfaces = [model.Interface(address, name, cloud.vlan) for address in addresses for name in networks]
         for switch, vlan in self._routed_vlans.items():
@@ -116,7 +118,8 @@ class CloudWires(Wires):
         if not self.is_described or machine.switch != PROVIDER:
             return ()
         ports = [command.split()[1:] for command in self.plan.commands if command.startswith("lrp-add ")]
-        uplinks, routes = {router: networks for router, name, _, *networks in ports if name == f"{router}-s{PROVIDER}"}, []
+        uplinks = {router: networks for router, name, _, *networks in ports if name == f"{router}-s{PROVIDER}"}
+        routes = []
         for router, name, _, *networks in ports:
             if re.fullmatch(rf"{router}-s[^{PROVIDER}]", name):
                 routes += (model.Route(prefix, via.partition("/")[0]) for prefix, via in zip(networks, uplinks.get(router, ())))
@@ -125,7 +128,8 @@ class CloudWires(Wires):
     def _tap(self, device, data):
         for child, (parent, vlan) in self.plan.trunks.items():
             if device == parent and data[12:16] == _tag(vlan):
-                device, data = child, data[:12] + data[16:]
+                device = child
+                data = data[:12] + data[16:]
         super()._tap(device, data)
 
     def _from_wire(self, frame):
@@ -199,11 +203,15 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
     """
     cloud = plan_cloud(seed)
     add_options(cloud)
-    lab, random = bring_up(cloud), cloud.random
+    lab = bring_up(cloud)
+    random = cloud.random
     prepare(lab)
-    wires, results, wrong = CloudWires(lab, cloud, has_servers=has_servers, is_described=is_described), Counter(), []
+    wires = CloudWires(lab, cloud, has_servers=has_servers, is_described=is_described)
+    results = Counter()
+    wrong = []
     network = read(lab, wires.description() if is_described else model.DEFAULTS)
-    questions, is_centralized = [], any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
+    questions = []
+    is_centralized = any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
     for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
         ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
         servers = (cloud.both_addresses(server.switch, SERVER)[at] for server in wires.servers)
@@ -218,12 +226,14 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
         questions = [each for each in questions if each[3].number != ICMP]
     # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does not.
     random.shuffle(questions)
-    learned, current = set(lab.rows(sb.FDB)), network
+    learned = set(lab.rows(sb.FDB))
+    current = network
     passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]
     for part, start, goal, kind in dict.fromkeys([*passing, *questions][:count]):
         if set(lab.rows(sb.FDB)) != learned:
             # The packets of earlier questions have changed the database.
-            learned, current = set(lab.rows(sb.FDB)), read(lab, network.outside)
+            learned = set(lab.rows(sb.FDB))
+            current = read(lab, network.outside)
             current.end_number = network.end_number
         if current is not network:
             pair = (grouped([end._replace(port=end.port and current.port(end.key))]) for end in (part.senders[start], part.targets[goal]))
@@ -247,11 +257,16 @@ def ask_by_names(seed, count):
     """
     cloud = plan_cloud(seed)
     lab = bring_up(cloud)
-    wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
+    wires = CloudWires(lab, cloud)
+    network = read(lab)
+    results = Counter()
+    wrong = []
     names = [each.name for each in cloud.machines]
     pairs = [*permutations(names, 2), *(pair for name in names for pair in permutations((name, "internet")))]
     for source, target in cloud.random.choices(pairs, k=count):
-        start, goal, kind = find_end(network, source), find_end(network, target), cloud.random.choice(KINDS)
+        start = find_end(network, source)
+        goal = find_end(network, target)
+        kind = cloud.random.choice(KINDS)
         answer = decide(Question(network, start, goal, kind))
         addresses = [each for end in (goal, *([] if start.port else aliases(network, goal))) for each in end.addresses]
         packets = (
@@ -302,8 +317,11 @@ def _point(start, goal, kind):
 
 
 def _compare(wires, network, part, question):
-    start, goal, kind = part.senders[question[0]], part.targets[question[1]], question[2]
-    answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
+    start = part.senders[question[0]]
+    goal = part.targets[question[1]]
+    kind = question[2]
+    answer = explain(Question(network, start, goal, kind))
+    must = holds(part.answered, _point(*question))
     if answer.pipeline and answer.reached != must:
         # `pyovn check` corrects the engine's result by the twin too.
         parts = survey(network, grouped([start]), grouped([goal]), SurveyTerms(parse_traffic([str(kind)])))
@@ -326,7 +344,8 @@ def _compare(wires, network, part, question):
     if not answer.reached and not real and goal.key in wires.on_vlans and not wires.is_described:
         # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
         wires.routes_vlans = True
-        real, wires.routes_vlans = is_answered() and is_answered(), False
+        real = is_answered() and is_answered()
+        wires.routes_vlans = False
     if answer.reached != must:
         return f"wrong: must says {must}, packets {real}", line
     if must and holds(part.at_risk, _point(*question)):

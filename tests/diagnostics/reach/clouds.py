@@ -18,7 +18,8 @@ from tests.lab.networks import Machine, Plan
 HOSTS = ("node1", "node2", "node3")
 PROVIDER = 9
 """The number of the switch on the physical network."""
-PUBLIC, PUBLIC6 = "203.0.113.", "2001:db8:9::"
+PUBLIC = "203.0.113."
+PUBLIC6 = "2001:db8:9::"
 ROUTER = f"{PUBLIC}1", f"{PUBLIC6}1"
 """The addresses of the physical router."""
 RACKS = ("rack0", "rack1", "rack2")
@@ -83,7 +84,8 @@ class Cloud(Plan):
 
     def add_machine(self, switch, number, host=""):
         v4, v6 = self.both_addresses(switch, number)
-        mac, name = 0xFA163E000000 | switch << 8 | number, f"m{switch}-{number}"
+        mac = 0xFA163E000000 | switch << 8 | number
+        name = f"m{switch}-{number}"
         machine = Machine(name, host or self.random.choice(self.hosts), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
         own = f"{format_mac(mac)} {v4} {v6 * self.has_ipv6}".strip()
         self.run(
@@ -161,7 +163,8 @@ def neutron(cloud):
 
 
 def neutron_tenant(cloud, tenant, is_distributed):
-    router, switches = f"r{tenant}", [tenant, tenant + 2][: cloud.random.randint(1, 2)]
+    router = f"r{tenant}"
+    switches = [tenant, tenant + 2][: cloud.random.randint(1, 2)]
     on_vlans = ([switches[tenant % len(switches)]] if cloud.has_mixed_routers else switches) * cloud.chance(0.35)
     is_centralized = on_vlans != switches or not is_distributed
     cloud.run(
@@ -177,7 +180,8 @@ def neutron_tenant(cloud, tenant, is_distributed):
     )
     cloud.add_default_routes(router, gateway)
     cloud.addresses += [f"{PUBLIC}{10 + tenant}", f"10.0.{tenant}.1"]
-    has_snat, machines = cloud.chance(0.8), []
+    has_snat = cloud.chance(0.8)
+    machines = []
     for switch in switches:
         cloud.run(f"ls-add s{switch}")
         port = cloud.attach(router, switch, 1)
@@ -202,14 +206,16 @@ def _neutron_balancers(cloud, router, switches, machines):
     """Randomly add port forwarding and an Octavia load balancer."""
     for kind in ("forward", "octavia") if machines else ():
         if cloud.chance():
-            vip, name = cloud.public_address() if kind == "forward" else f"10.0.{switches[0]}.200", f"{kind}-{router}"
+            vip = cloud.public_address() if kind == "forward" else f"10.0.{switches[0]}.200"
+            name = f"{kind}-{router}"
             cloud.addresses += [vip] * (kind == "octavia")
             cloud.add_balancer(name, vip, machines)
             cloud.run(f"lr-lb-add {router} {name}", *(f"ls-lb-add s{switch} {name}" for switch in switches))
 
 
 def security_groups(cloud):
-    guarded, groups = cloud.some(cloud.machines, len(cloud.machines) // 2), ("sg1", "sg2")
+    guarded = cloud.some(cloud.machines, len(cloud.machines) // 2)
+    groups = ("sg1", "sg2")
     cloud.run(f"pg-add neutron_pg_drop {_names(guarded)}")
     for direction, port in (("from-lport", "inport"), ("to-lport", "outport")):
         cloud.run(f"acl-add neutron_pg_drop {direction} 1001 '{port} == @neutron_pg_drop && ip' drop")
@@ -241,7 +247,8 @@ def kubernetes_nodes(cloud):
 
 
 def _kubernetes_node(cloud, number, host):
-    router, subnets = f"gr{number}", [(f"10.0.{number}.0/24", "10.0.0.0/16"), (f"fd00:{number}::/64", "fd00::/16")][: 1 + cloud.has_ipv6]
+    router = f"gr{number}"
+    subnets = [(f"10.0.{number}.0/24", "10.0.0.0/16"), (f"fd00:{number}::/64", "fd00::/16")][: 1 + cloud.has_ipv6]
     cloud.run(f"ls-add s{number}")
     cloud.run(f"lrp-set-gateway-chassis {cloud.attach('cluster', number, 1)} {host}")
     for pod in range(cloud.random.randint(1, 3)):
@@ -266,7 +273,8 @@ def services(cloud):
     places = [*(f"ls-lb-add s{number}" for number in (1, 2, 3)), *(f"lr-lb-add gr{number}" for number in (1, 2, 3))]
     for number in range(cloud.random.randint(1, 3)):
         ipv6 = cloud.has_ipv6 and cloud.chance()
-        vip, name = f"fd00:96::{number + 1}" if ipv6 else f"10.96.0.{number + 1}", f"service{number}"
+        vip = f"fd00:96::{number + 1}" if ipv6 else f"10.96.0.{number + 1}"
+        name = f"service{number}"
         cloud.add_balancer(name, vip, cloud.machines, ipv6=ipv6)
         cloud.run(f"set load_balancer {name} options:reject=true options:hairpin_snat_ip='\"169.254.169.5 fd69::5\"'")
         cloud.run(*(f"{place} {name}" for place in places))
@@ -362,7 +370,8 @@ def plan_cloud(seed):
     cloud.has_dhcp = system is neutron and seed % 16 in (4, 8)
     cloud.has_mixed_routers = system is neutron and seed % 16 in (4, 8, 12)
     system(cloud)
-    unmapped, tunnel = cloud.random.choice(HOSTS) if cloud.chance(0.15) else "", "vxlan" if cloud.chance(0.25) else "geneve"
+    unmapped = cloud.random.choice(HOSTS) if cloud.chance(0.15) else ""
+    tunnel = "vxlan" if cloud.chance(0.25) else "geneve"
     for host in HOSTS:
         cloud.settings[host] += [f"ovn-encap-type={tunnel}", *[f"ovn-bridge-mappings={cloud.mapping(host, 'br-ex')}"] * (host != unmapped)]
     if cloud.chance(0.05):
@@ -379,7 +388,8 @@ def bring_up(cloud):
 
 def start_hosts(zones):
     """Make a lab with the hosts of these availability zones, and plug in their VMs."""
-    lab, zone_of = Network(), {host: zone for zone in zones for host in zone.hosts}
+    lab = Network()
+    zone_of = {host: zone for zone in zones for host in zone.hosts}
     for number, host in enumerate(HOSTS, 1):
         lab.node(host, f"192.168.0.{number}", central=host == zone_of[host].hosts[0])
     for zone in zones:

@@ -51,7 +51,9 @@ def some_machines(plan: Plan) -> str:
 
 def random_acl(plan: Plan) -> str:
     """The command that adds an ACL to a switch or a port group."""
-    random, machine, group = plan.random, plan.random.choice(plan.machines), plan.random.choice(("ga", "gb"))
+    random = plan.random
+    machine = plan.random.choice(plan.machines)
+    group = plan.random.choice(("ga", "gb"))
     direction, port, side = random.choice((("from-lport", "inport", "dst"), ("to-lport", "outport", "src")))
     on_switch = f"s{machine.switch}", random.choice(("ip", f'{port} == "{machine.name}"'))
     holder, ports = random.choice(((group, f"{port} == @{group}"), on_switch))
@@ -96,7 +98,8 @@ def plan_gateways(random: Random) -> tuple[Plan, list[int]]:
 
 def _machine(plan: Plan, switch: int, number: int) -> None:
     name = f"m{switch}-{number}"
-    mac, v4 = 0x020000010000 | switch << 8 | number, int(IPv4Address(f"10.0.{switch}.{number}"))
+    mac = 0x020000010000 | switch << 8 | number
+    v4 = int(IPv4Address(f"10.0.{switch}.{number}"))
     plan.machines.append(Machine(name, plan.random.choice(NODES), switch, mac, v4, 0))
     lives = f"{format_mac(mac)} {IPv4Address(v4)}"
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{lives}'"]
@@ -105,12 +108,14 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
 
 
 def _translations(plan: Plan, on_one_host: bool) -> list[int]:
-    random, found = plan.random, []
+    random = plan.random
+    found = []
     if random.random() < 0.7:
         plan.commands.append(f"lr-nat-add r1 snat 10.0.{OUTSIDE}.{random.choice((1, 2))} 10.0.1.0/24")
     for number, machine in enumerate(machine for machine in plan.machines if machine.switch != OUTSIDE):
         kind = random.choice(("", "", "dnat", "dnat_and_snat", "distributed", "stateless"))
-        outside, inside = f"10.0.{OUTSIDE}.{100 + number}", IPv4Address(machine.v4)
+        outside = f"10.0.{OUTSIDE}.{100 + number}"
+        inside = IPv4Address(machine.v4)
         if kind == "distributed" and not on_one_host:
             plan.commands.append(f"lr-nat-add r1 dnat_and_snat {outside} {inside} {machine.name} 02:00:00:03:00:0{number}")
         elif kind == "stateless":
@@ -122,7 +127,8 @@ def _translations(plan: Plan, on_one_host: bool) -> list[int]:
 
 
 def _balancers(plan: Plan) -> list[int]:
-    random, found = plan.random, []
+    random = plan.random
+    found = []
     for number in range(random.choice((0, 1, 2))):
         vip = random.choice((f"172.16.0.{number}", f"10.0.{OUTSIDE}.20{number}"))
         chosen = random.sample([machine for machine in plan.machines if machine.switch != OUTSIDE], random.randint(1, 2))

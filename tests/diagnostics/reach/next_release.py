@@ -90,9 +90,12 @@ def take_over(lab, files, folder):
     lab.must("node1", "ovn-appctl -t ovn-northd pause")
     for name, module in MODULES.items():
         (folder / name).write_bytes(files[name])
-        database, theirs, changes = _database(lab, name), read_database(module, str(folder / name)), []
+        database = _database(lab, name)
+        theirs = read_database(module, str(folder / name))
+        changes = []
         for title, table in tables_of(module).items():
-            old, new = database.tables[title].rows, theirs.rows(table)
+            old = database.tables[title].rows
+            new = theirs.rows(table)
             changes += ((database.tables[title], uuid, new.get(uuid)) for uuid in {*old, *new} if _differ(old.get(uuid), new.get(uuid)))
         database.apply(changes)
     # The simulated server sends the updates only once a client wakes it.
@@ -114,7 +117,8 @@ def _answered(network):
 
 def ask(seed, count):
     """Returns the number of each kind of result, and a line for each wrong answer or changed verdict."""
-    same, changed = Counter(), []
+    same = Counter()
+    changed = []
 
     def upgrade(lab):
         before = read(lab)
@@ -123,7 +127,8 @@ def ask(seed, count):
             take_over(lab, compile_upstream(lab, Path(folder, "archive")), Path(folder))
         after = read(lab)
         after.end_number = before.end_number
-        theirs, names = _answered(after), before.end_number.names
+        theirs = _answered(after)
+        names = before.end_number.names
         assert after.newer_release
         for word, boxes in (("only pyovn", subtract(ours, theirs)), ("only upstream", subtract(theirs, ours))):
             for box in boxes[:1]:

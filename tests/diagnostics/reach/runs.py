@@ -8,10 +8,12 @@ from collections import Counter
 def run_seeds(compare, default_count, noun):
     """Call `compare(seed, count)` for each seed, and print its wrong and unknown results, and then the totals. Returns the exit status."""
     gc.set_threshold(100_000)
-    total, failures = Counter(), 0
+    total = Counter()
+    failures = 0
     for seed in range(*map(int, sys.argv[1].split(":"))):
         results, wrong = compare(seed, int(sys.argv[2]) if sys.argv[2:] else default_count)
-        total, failures = total + results, failures + len(wrong)
+        total = total + results
+        failures = failures + len(wrong)
         gc.unfreeze()
         gc.collect()
         if results["unknown"]:

@@ -23,7 +23,8 @@ def test_bfd_report_of_a_host_without_a_session_does_not_take_the_tunnel_down(re
 
 @pytest.mark.long
 def test_answer_is_unknown_until_a_bfd_session_has_had_time_to_come_up():
-    net, question = in_lab(), "pyovn why vm1 vm2 icmp"
+    net = in_lab()
+    question = "pyovn why vm1 vm2 icmp"
     net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22")
     net.must("node1", "ovn-nbctl --wait=hv lrp-set-gateway-chassis r1-outside node2")
     answer = net.sh("node1", question).out

@@ -54,7 +54,8 @@ def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tupl
     """Send a packet, and return whether it arrives and whether it is answered. If it is predicted to arrive, send it to the next hop of
     the predicted example packet.
     """
-    start, goal = part.senders[point[0]], part.targets[point[1]]
+    start = part.senders[point[0]]
+    goal = part.targets[point[1]]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(goal.addresses[0])), *point[PROTOCOL:])
     witness = part.witness(*point[:PROTOCOL], PacketKind(*point[PROTOCOL:]))
     assert (witness is not None) == holds(part.arrives, point)
@@ -64,7 +65,8 @@ def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tupl
 
 def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
     """Run the suggested fixes. Each must succeed and change the answer, and a real packet must confirm a final yes."""
-    lab, typed = wires.network, []
+    lab = wires.network
+    typed = []
     while True:
         network = read(lab)
         found = explain(Question(network, *(end._replace(port=network.port(end.key)) for end in (start, goal)), kind))
@@ -81,18 +83,19 @@ def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
 
 def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None:
     """Predict the traffic between all VMs at once, and assert that single real packets behave as predicted."""
-    lab, tried = bring_up(replace(plan, commands=[" -- ".join(plan.commands)])), 0
-    wires, network, remedied = Wires(lab, plan), read(lab), {}
+    lab = bring_up(replace(plan, commands=[" -- ".join(plan.commands)]))
+    tried = 0
+    wires = Wires(lab, plan)
+    network = read(lab)
+    remedied = {}
     for family in families:
         ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in plan.machines]
         targets = [*ends, *(End(each, each, None, (each,)) for each in addresses)]
         parts = survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC))
         for part, point in [(some, each) for some in parts for each in packets_of(plan.random, some)]:
-            start, goal, predicted = (
-                part.senders[point[0]],
-                part.targets[point[1]],
-                (holds(part.arrives, point), holds(part.answered, point)),
-            )
+            start = part.senders[point[0]]
+            goal = part.targets[point[1]]
+            predicted = (holds(part.arrives, point), holds(part.answered, point))
             alone = explain(Question(network, start, goal, PacketKind(*point[PROTOCOL:])))
             story = "\n".join([f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {predicted}, {alone.sentence}", *plan.commands])
             real = try_packet(wires, part, point)
@@ -120,7 +123,8 @@ def test_gre_to_the_senders_own_snat_address_returns_to_the_sender() -> None:
     """GRE has no ports, so the router takes the translated packet for its own reply."""
     plan, _ = plan_gateways(Random(7003))
     lab = bring_up(replace(plan, commands=[" -- ".join(plan.commands)]))
-    wires, network = Wires(lab, plan), read(lab)
+    wires = Wires(lab, plan)
+    network = read(lab)
     sender = wires.machines["m1-11"]
     packet = Packet(sender.v4, int(ip_address("10.0.9.1")), 47, 0, 0)
     assert wires.carry(sender, packet, None) == (sender, packet._replace(source=packet.target, target=packet.source))

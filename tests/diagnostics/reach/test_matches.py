@@ -42,13 +42,15 @@ def random_match(random: Random, depth: int = 2) -> str:
 
 
 def test_splitting_a_packet_set_by_a_match_agrees_with_evaluating_each_packet() -> None:
-    random, network = Random(1), ReadNetwork(None, None)
+    random = Random(1)
+    network = ReadNetwork(None, None)
     ports = dict(enumerate(map(network.port_number, ("a", "b && ip4.dst == 10.0.0.9 && c"))))
     packets = entering(None, bits_of(Tabulated(SENDER, 32, ports)), 0, [(0b11, 0b111, 1 << 6 | 1 << 17, 1, -2)])
     fields = packets.fields
     fields[slot.NW_DST] = bits_of(Tabulated(TARGET, 32, {0: 0x0A000001, 1: 0x0A000002, 2: 0x0A000101}))
     fields[slot.NW_PROTO], fields[slot.TP_DST] = bits_of(BitSource(PROTOCOL, 8)), bits_of(BitSource(PORT, 16))
-    fields[slot.ETH_TYPE], fields[slot.ETH_DST] = ETH_IPV4, 10
+    fields[slot.ETH_TYPE] = ETH_IPV4
+    fields[slot.ETH_DST] = 10
     for match in (random_match(random) for _ in range(500)):
         inside, outside = match_predicate(match)(network, packets, packets.boxes)
         for _ in range(4):

@@ -32,7 +32,8 @@ def commit(store, *operations):
 
 def counting(store):
     """A cache of the store's rows, and the list of the conditions of each request that it makes."""
-    requests, fetch = [], fetch_in(store)
+    requests = []
+    fetch = fetch_in(store)
 
     def counted(table, conditions, columns):
         requests.append(conditions)
@@ -78,10 +79,13 @@ def test_conditions_select_rows_in_a_store_and_among_deleted_rows(condition, nam
 @pytest.mark.parametrize("capacity", [0, 50, 1000])
 @pytest.mark.parametrize("seed", range(3))
 def test_kept_results_follow_changes_of_the_table(seed, capacity):
-    rng, store = random.Random(seed), balancers(100)
-    fetch, names = fetch_in(store, capacity), [f"lb{each}" for each in range(MANY_CONDITIONS + 1)]
+    rng = random.Random(seed)
+    store = balancers(100)
+    fetch = fetch_in(store, capacity)
+    names = [f"lb{each}" for each in range(MANY_CONDITIONS + 1)]
     for step in range(60):
-        where, row = [Condition("name", "==", f"lb{rng.randrange(100)}")], {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
+        where = [Condition("name", "==", f"lb{rng.randrange(100)}")]
+        row = {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
         commit(
             store,
             *rng.choice(([], [Insert(nb.LoadBalancer, row)], [Update(nb.LoadBalancer, where, row)], [Delete(nb.LoadBalancer, where)])),
@@ -93,7 +97,8 @@ def test_kept_results_follow_changes_of_the_table(seed, capacity):
 
 
 def test_cache_drops_the_least_recently_used_entry_and_refuses_one_beyond_its_capacity():
-    cache, version = RowListCache(2 * (10 + ROWS_PER_ENTRY)), object()
+    cache = RowListCache(2 * (10 + ROWS_PER_ENTRY))
+    version = object()
     for key, size in (("first", 10), ("second", 10), ("first", 10), ("third", 10), ("huge", 100)):
         assert cache.get(key, [key] * size, key.upper, version) == key.upper()
     assert [cache.at_version(key, version) for key in ("first", "second", "third", "huge")] == ["FIRST", None, "THIRD", None]
@@ -117,7 +122,8 @@ def test_cached_table_answers_lookups_by_other_columns():
 @pytest.mark.parametrize("many", [1, 1000])
 def test_flows_of_many_datapath_groups_are_fetched_with_few_scans_in_each_request(monkeypatch, many):
     lab = load(TENANTS)
-    server, scans = networks.servers(lab)[1], []
+    server = networks.servers(lab)[1]
+    scans = []
     conditions = [["logical_dp_group", "==", ["uuid", row.uuid]] for row in lab.rows(sb.LogicalDPGroup)][1:]
     expected = [server.fetch("Logical_Flow", [each], ("_uuid", "match"))[0] for each in conditions]
     call = server.client.call

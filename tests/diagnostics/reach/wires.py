@@ -31,7 +31,10 @@ class Packet(NamedTuple):
         return Packet(self.target, self.source, self.protocol, self.port, self.source_port, not self.is_reply)
 
     def frame(self, hop: int, mac: int) -> bytes:
-        src, dst, protocol, wide = self.source, self.target, self.protocol, self.source >> 32
+        src = self.source
+        dst = self.target
+        protocol = self.protocol
+        wide = self.source >> 32
         body = bytes(20)
         if protocol == TCP:
             numbers_and_flags = (2, 2, 0x10) if self.is_ack else (1, 2, 0x12) if self.is_reply else (1, 0, 0x02)
@@ -39,7 +42,8 @@ class Packet(NamedTuple):
         elif protocol == UDP:
             body = udp.build(udp.Udp(self.source_port, self.port, b"hello"), src, dst)
         elif protocol == ICMP and wide:
-            protocol, body = ICMPV6, icmp6.build(icmp6.Icmp6(128 + self.is_reply, 0, 1), src, dst)
+            protocol = ICMPV6
+            body = icmp6.build(icmp6.Icmp6(128 + self.is_reply, 0, 1), src, dst)
         elif protocol == ICMP:
             body = icmp4.build(icmp4.echo(0 if self.is_reply else 8, 1, 1, b"hello"))
         if wide:
@@ -61,7 +65,8 @@ class Wires:
     """Sends and receives frames on behalf of the VMs of a planned network, in its lab."""
 
     def __init__(self, network: Network, plan: Plan) -> None:
-        self.network, self.plan = network, plan
+        self.network = network
+        self.plan = plan
         self.machines = {machine.name: machine for machine in plan.machines}
         self._heard: list[tuple[Machine, PacketFields]] = []
         for node in network.nodes.values():
@@ -85,7 +90,8 @@ class Wires:
         """Send a frame, and return the frames that VMs then receive at their own MAC addresses. VMs answer ARP and ND
         requests meanwhile.
         """
-        frames, found = [(sender, frame)], []
+        frames = [(sender, frame)]
+        found = []
         while frames:
             for machine, each in frames:
                 self._inject(machine, each)

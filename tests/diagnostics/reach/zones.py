@@ -46,7 +46,8 @@ def _zone(cloud, hosts):
 
 def kubernetes(cloud):
     """A zone for each node, with static routes to the pods and gateway routers of the others, as in ovn-kubernetes."""
-    zones, families = [_zone(cloud, (host,)) for host in HOSTS], 1 + cloud.has_ipv6
+    zones = [_zone(cloud, (host,)) for host in HOSTS]
+    families = 1 + cloud.has_ipv6
     for number, zone in enumerate(zones, 1):
         clouds.kubernetes_nodes(zone)
         zone.run(f"lrp-add cluster transit{number} 02:00:00:02:07:0{number} {cloud.networks(TRANSIT, number)}")
@@ -188,7 +189,8 @@ def _compare(wires, zones, together, question):
     source = _text(sender, ipv6=":" in address)
     packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
     fates = [wires.exchange(sender, packet, receiver) for _ in range(wires.attempts)]
-    arrives, real = any(fate[0] for fate in fates), any(fate[1] for fate in fates)
+    arrives = any(fate[0] for fate in fates)
+    real = any(fate[1] for fate in fates)
     retry = partial(_is_sometimes_answered, wires, sender, packet, receiver)
     return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real, retry)
 
@@ -206,12 +208,14 @@ def _is_sometimes_answered(wires, sender, packet, receiver):
 
 def _one_by_one(wires, zones, sender, target, kind, *, real):
     """The result of asking single zones. `target` is a VM or the internet with an address, or None with an address."""
-    (receiver, address), home = target, {machine.name: zone for zone in zones for machine in zone.machines}
+    receiver, address = target
+    home = {machine.name: zone for zone in zones for machine in zone.machines}
     source = _text(sender, ipv6=":" in address)
     asked = [home[each.name] for each in (sender, receiver) if each and each.name in home]
     asked = asked or [zone for zone in zones if _has_address(zone, address)][:1]
     answers = [_answer(wires.network, zone, f"{source} {address} {kind}") for zone in zones if any(zone is each for each in asked)]
-    said, line = {word for word, _ in answers}, f"{source} → {address} {kind}: {answers}"
+    said = {word for word, _ in answers}
+    line = f"{source} → {address} {kind}: {answers}"
     if "wrong: must holds" in said or ("no" in said and real):
         return "wrong no", line
     if "no" in said or "unknown" in said:
@@ -223,8 +227,11 @@ def _one_by_one(wires, zones, sender, target, kind, *, real):
 def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     """Ask random questions in the cloud for `seed`. Returns the number of each kind of result, and a line for each wrong answer."""
     cloud, zones = plan_zones(seed)
-    wires, results, wrong = CloudWires(bring_up(zones), cloud), Counter(), []
-    machines, together = [*cloud.machines, OUTSIDE], AllZones(wires.network, [zone.hosts[0] for zone in zones])
+    wires = CloudWires(bring_up(zones), cloud)
+    results = Counter()
+    wrong = []
+    machines = [*cloud.machines, OUTSIDE]
+    together = AllZones(wires.network, [zone.hosts[0] for zone in zones])
     targets = [(each, _text(each, ipv6=ipv6)) for each in machines for ipv6 in (False, True)[: 1 + cloud.has_ipv6]]
     targets += [(None, address) for address in cloud.addresses]
     pairs = [(sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)]

@@ -96,13 +96,15 @@ def _transport(random: Random, words: Words, version: str) -> list[str]:
 
 def _arp(random: Random, words: Words, own: str) -> list[str]:
     sender = _one(random, _MAC.findall(own) * 6 + words.macs, "02:00:00:00:00:97")
-    source, target = _one(random, _IPV4.findall(own) * 8 + words.ipv4, "192.0.2.1"), _one(random, words.ipv4 * 4, "192.0.2.2")
+    source = _one(random, _IPV4.findall(own) * 8 + words.ipv4, "192.0.2.1")
+    target = _one(random, words.ipv4 * 4, "192.0.2.2")
     operation = random.choice((1, 1, 2))
     return [f"arp.op == {operation}", f"arp.sha == {sender}", f"arp.spa == {source}", f"arp.tpa == {target}"]
 
 
 def _nd(random: Random, words: Words, own: str) -> list[str]:
-    source, target = _one(random, _IPV6.findall(own) * 8 + words.ipv6, "fd0a::1"), _one(random, words.ipv6 * 4, "fd0a::2")
+    source = _one(random, _IPV6.findall(own) * 8 + words.ipv6, "fd0a::1")
+    target = _one(random, words.ipv6 * 4, "fd0a::2")
     kind = random.choice((("nd_ns", "nd.sll"), ("nd_na", "nd.tll")))
     link = _one(random, _MAC.findall(own) * 6 + words.macs, "02:00:00:00:00:97")
     to = random.choice((f"ip6.dst == {target}", "ip6.dst == ff02::1:ff00:1"))

@@ -76,7 +76,8 @@ def _place(line: str) -> str:
 def differences(node: Central, seed: int, packets: int) -> list[str]:
     """A report for each random command line whose outputs differ, with both outputs."""
     client = connect(Target(node.remote("sb"), "OVN_Southbound"))
-    random, words = Random(seed), words_of(ServedDatabase(client, DATABASE).fetch)
+    random = Random(seed)
+    words = words_of(ServedDatabase(client, DATABASE).fetch)
     client.close()
     found = []
     for _ in range(packets if words.ports else 0):
@@ -127,7 +128,8 @@ def test_ovs_option_shows_the_same_openflow_flows_as_upstream(form: str) -> None
 
 
 def test_unreachable_ovs_bridge_is_reported_and_the_trace_continues(tmp_path: Path) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     argv = [f"--ovs=unix:{tmp_path}/none.mgmt", *cases()[0].argv]
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect, open_switch=open_switch) == 0
     assert (out.getvalue(), err.getvalue()) == (

@@ -12,14 +12,17 @@ from tests.diagnostics.trace.recorded import Case, Recorded, cases
 
 @pytest.mark.parametrize("case", cases(), ids=lambda case: case.name)
 def test_ovn_trace_output_equals_the_recording(case: Case) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     assert run(case.argv, {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == case.output
 
 
 @pytest.mark.parametrize(("table", "action"), [("DHCP_Options", "put_dhcp_opts"), ("DHCPv6_Options", "put_dhcpv6_opts")])
 def test_trace_accepts_dhcp_options_defined_in_the_southbound_database(table: str, action: str) -> None:
-    database, out, err = Recorded(), io.StringIO(), io.StringIO()
+    database = Recorded()
+    out = io.StringIO()
+    err = io.StringIO()
     (datapath,) = (row["_uuid"] for row in database.tables["Datapath_Binding"] if ["name", "net0"] in row["external_ids"][1])
     flow = {"_uuid": ["uuid", "0" * 36], "logical_datapath": datapath, "logical_dp_group": ["set", []], "external_ids": ["map", []]}
     offer = "offerip = 10.0.0.1, " if table == "DHCP_Options" else ""

@@ -78,7 +78,8 @@ def test_real_databases_stay_as_they_are(tenants):
 
 
 def test_copy_leaves_out_the_other_tenant(tenants, monkeypatch):
-    copies, copy = [], connection.copy_southbound
+    copies = []
+    copy = connection.copy_southbound
     monkeypatch.setattr(connection, "copy_southbound", lambda *scope: copies.append(copy(*scope)) or copies[-1])
     assert ask(tenants, "a internet tcp/80")[0] == 0
     names = {table: set(copies[0].tables[table].rows.values()) for table in ("Datapath_Binding", "Port_Binding")}

@@ -20,7 +20,9 @@ router:
 """
 OUTSIDE = "physical"
 MARK = b"a forged packet." * 3
-FLOATING, VIP, SECOND = "172.16.0.20", "172.16.0.30", "10.0.2.50"
+FLOATING = "172.16.0.20"
+VIP = "172.16.0.30"
+SECOND = "10.0.2.50"
 PORTS = (22, 53, 80, 2222, 50000, 0)
 TESTS = (
     "ip4", "ip6", "tcp", "udp.src == 53", "tcp.src < 1024", "tcp.dst == 22", "tcp.dst == {{80, 2222}}", "udp.dst >= 53", "icmp4",
@@ -40,7 +42,9 @@ class Site:
     """A lab with a random configuration."""
 
     def __init__(self, seed: int) -> None:
-        self.random, self.lab, self.commands = Random(seed), load(NETWORK), []
+        self.random = Random(seed)
+        self.lab = load(NETWORK)
+        self.commands = []
         self.guests = {name: vm.guest for name, vm in self.lab.vms.items()} | {OUTSIDE: self.lab.machines["outside"].guests["eth0"]}
         self.macs = {name: guest.mac for name, guest in self.guests.items()}
         self.addresses = {name: [str(each) for each in vm.addresses] for name, vm in self.lab.vms.items()} | {OUTSIDE: ["172.16.0.1"]}
@@ -74,7 +78,8 @@ class Site:
 
     def random_rule(self, priority: int) -> str:
         """The command that adds an ACL or a routing policy."""
-        random, name = self.random, self.random.choice(sorted(self.lab.vms))
+        random = self.random
+        name = self.random.choice(sorted(self.lab.vms))
         v4, v6 = self.addresses[name]
         match = " && ".join(random.sample(TESTS, random.choice((1, 1, 2)))).format(name=name, mac=self.macs[name], v4=v4, v6=v6)
         if random.random() < 0.15:
@@ -85,9 +90,11 @@ class Site:
 
     def random_packet(self, sender: str) -> dict[str, int]:
         """An ordinary packet to a random target, with up to three fields forged."""
-        random, target = self.random, self.random.choice(sorted(self.addresses.keys() - {sender}))
+        random = self.random
+        target = self.random.choice(sorted(self.addresses.keys() - {sender}))
         six = OUTSIDE not in (sender, target) and random.random() < 0.3
-        ip, transport = "ip6" if six else "ip4", random.choice(("tcp", "tcp", "udp", "icmp6" if six else "icmp4", ""))
+        ip = "ip6" if six else "ip4"
+        transport = random.choice(("tcp", "tcp", "udp", "icmp6" if six else "icmp4", ""))
         hop = self.macs[target] if target[0] == sender[0] else self.routers["outside" if sender == OUTSIDE else sender[0]]
         packet = {
             "eth.src": self.macs[sender],
@@ -141,7 +148,8 @@ def protocol_of(packet: dict[str, int]) -> int:
 
 def _is_like(frame: bytes, packet: dict[str, int]) -> bool:
     """Whether a frame is the packet itself, rather than a reply or an error that quotes it."""
-    flow, kind = parse_flow(frame), packet.get("icmp4.type", packet.get("icmp6.type"))
+    flow = parse_flow(frame)
+    kind = packet.get("icmp4.type", packet.get("icmp6.type"))
     source, destination = (packet.get(f"ip4.{side}", packet.get(f"ip6.{side}")) for side in ("src", "dst"))
     if MARK[:16] not in frame or flow[slot.NW_DST] | flow[slot.IPV6_DST] == source != destination:
         return False
@@ -150,11 +158,14 @@ def _is_like(frame: bytes, packet: dict[str, int]) -> bool:
 
 def frames_of(packet: dict[str, int]) -> list[bytes]:
     """A packet's frame, or its two fragments."""
-    six, protocol = "ip6.src" in packet, protocol_of(packet)
+    six = "ip6.src" in packet
+    protocol = protocol_of(packet)
     source, destination = (packet[f"ip{6 if six else 4}.{side}"] for side in ("src", "dst"))
     body = _transport(packet, source, destination)
     parts = [(0, 1, body[:40]), (40, 0, body[40:])] if packet.get("ip.frag") else [(0, 0, body)]
-    tos, ttl, found = packet.get("ip.dscp", 0) << 2 | packet.get("ip.ecn", 0), packet["ip.ttl"], []
+    tos = packet.get("ip.dscp", 0) << 2 | packet.get("ip.ecn", 0)
+    ttl = packet["ip.ttl"]
+    found = []
     for offset, more, part in parts:
         if six:
             header = bytes([protocol, 0]) + (offset | more).to_bytes(2, "big") + b"once" if len(parts) > 1 else b""

@@ -138,7 +138,9 @@ def restore(net: Cloud, before: Snapshot) -> None:
 
 def _differences(now: Rows, before: Rows) -> Iterator[dict[str, Any]]:
     for table, uuid in now | before:
-        there, wanted, where = now.get((table, uuid)), before.get((table, uuid)), [["_uuid", "==", ["uuid", uuid]]]
+        there = now.get((table, uuid))
+        wanted = before.get((table, uuid))
+        where = [["_uuid", "==", ["uuid", uuid]]]
         if wanted is None:
             yield {"op": "delete", "table": table, "where": where}
         elif there is None:

@@ -450,7 +450,8 @@ def test_nbctl_check_refuses_health_checks_from_outside_the_subnet_of_the_backen
 
 def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(lab, ordinary_only):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 -- lb-add forward 172.16.0.23:80 10.0.1.3:80")
-    line, backend = "must internet 172.16.0.22 tcp/80", "lr-lb-add r1 forward"
+    line = "must internet 172.16.0.22 tcp/80"
+    backend = "lr-lb-add r1 forward"
     assert gate(lab, "must internet 172.16.0.22 tcp/81", f"--dry-run {backend}").status == 0
     # Release 26.03.2 of upstream writes the same version as pyovn, so the databases do not tell which of them runs.
     lab.stop("node1", "ovn-northd")

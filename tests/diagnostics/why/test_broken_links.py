@@ -104,7 +104,8 @@ def test_traffic_that_begins_to_pass_sometimes_is_not_reported_as_closed():
 
 def test_floating_ip_with_the_port_of_another_vm_is_corrected():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2 vm2 02:00:00:00:0f:02")
-    answer, ping = why(lab, "172.16.0.254 172.16.0.2"), "curl -m 2 http://172.16.0.2/"
+    answer = why(lab, "172.16.0.254 172.16.0.2")
+    ping = "curl -m 2 http://172.16.0.2/"
     assert answer["row"]["column"] == "logical_port" and lab.sh("outside", ping).status, answer
     type_in(lab, f"node1# {answer['remedy'][0]}")
     assert lab.sh("outside", ping).status == 0

@@ -28,7 +28,8 @@ CHANGES = 4
 
 
 def random_change(plan: Plan, number: int) -> str:
-    random, machine = plan.random, plan.random.choice(plan.machines)
+    random = plan.random
+    machine = plan.random.choice(plan.machines)
     new = f"new{number}"
     return random.choice([
         random_acl(plan), random_acl(plan), f"acl-del {random.choice(('ga', 'gb', 's1'))}", f"pg-set-ports ga {some_machines(plan)}",
@@ -52,7 +53,8 @@ def answered(network: ReadNetwork) -> dict[tuple[str, str], list]:
 
 @pytest.mark.parametrize("seed", range(NETWORKS))
 def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinary_only: None) -> None:
-    plan, lab = plan_gateways(Random(seed))[0], Network()
+    plan = plan_gateways(Random(seed))[0]
+    lab = Network()
     lab.node("central", "192.168.0.1", central=True)
     lab.must("central", f"ovn-nbctl --wait=sb {' -- '.join(plan.commands)}")
     watched = WatchedNetwork(*servers(lab))
@@ -62,7 +64,8 @@ def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinar
         predicted = re.search(r"Reachability: lost for (\d+)", lab.must("central", f"ovn-nbctl --preview {change}"))
         lab.must("central", f"ovn-nbctl --wait=sb {change}")
         watched.follow(0)
-        known, now = answered(watched), answered(read(lab))
+        known = answered(watched)
+        now = answered(read(lab))
         assert {pair: describe(boxes) for pair, boxes in known.items()} == {pair: describe(boxes) for pair, boxes in now.items()}, change
         lost = [pair for pair, boxes in before.items() if subtract(boxes, now.get(pair, ()))]
         assert len(lost) == int(predicted[1] if predicted else 0), change

@@ -148,14 +148,16 @@ def test_file_encodings_and_line_endings_are_recognized(tmp_path, encoding, end)
 
 def test_only_expectations_affected_by_a_change_are_checked_again(net):
     type_in(net, "acl-add db to-lport 1 'tcp.dst == 1' drop")
-    network, expectations = WatchedNetwork(*servers(net)), parse_expectations("", "must web db tcp/5432\nmust vm1 vm3")
+    network = WatchedNetwork(*servers(net))
+    expectations = parse_expectations("", "must web db tcp/5432\nmust vm1 vm3")
 
     def after(commands):
         type_in(net, commands)
         network.follow(0)
         return [check(network, each, True) for each in expectations]
 
-    first, steps = after(""), network.steps
+    first = after("")
+    steps = network.steps
     assert after("acl-add db to-lport 2 'tcp.dst == 22' drop -- lr-route-add r1 10.7.0.0/16 10.0.2.7 -- ls-add other") == first
     assert after("create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned' drop") == first
     assert network.steps == steps
@@ -165,7 +167,8 @@ def test_only_expectations_affected_by_a_change_are_checked_again(net):
 
 def test_node_port_on_the_snat_address_does_not_fail_a_must_expectation(net):
     type_in(net, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
-    line, node_port = "must vm1 internet tcp/80", "lb-add {0} 172.16.0.1:{1} 10.0.2.2:80 tcp -- lr-lb-add r1 {0}".format
+    line = "must vm1 internet tcp/80"
+    node_port = "lb-add {0} 172.16.0.1:{1} 10.0.2.2:80 tcp -- lr-lb-add r1 {0}".format
     assert run(net, line).status == 0
     net.must("node1", f"ovn-nbctl --wait=hv --check=expected {node_port('low', 30080)}")
     outcome = run(net, line)

@@ -47,7 +47,8 @@ def test_never_line_covers_both_the_vip_and_the_vm_with_an_address(net):
 
 
 def test_placeholder_port_of_a_vip_is_accepted_and_the_vip_stays_protected(net):
-    line, placeholder = "must web 10.0.2.100 tcp/80", port("vip", "02:00:00:00:02:09 10.0.2.100")
+    line = "must web 10.0.2.100 tcp/80"
+    placeholder = port("vip", "02:00:00:00:02:09 10.0.2.100")
     type_in(net, "lb-add shop 10.0.2.100:80 10.0.2.2:80 -- ls-lb-add web shop -- ls-lb-add db shop -- lr-lb-add r1 shop")
     committed = gate(net, line, f"--wait=hv {placeholder} -- lsp-set-enabled vip disabled")
     assert committed.status == 0, committed.err
@@ -146,7 +147,8 @@ def test_check_refuses_an_acl_that_drops_dhcp_requests(net, line):
 
 
 def test_check_refuses_a_floating_ip_on_a_host_without_the_physical_network(net):
-    floating, key = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09", "ovn-bridge-mappings"
+    floating = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09"
+    key = "ovn-bridge-mappings"
     type_in(net, f"node2# ovs-vsctl remove Open_vSwitch . external_ids {key}")
     refused = gate(net, "must vm2 internet", floating)
     assert refused.status == 1 and "node2 maps no bridge" in refused.err

@@ -31,7 +31,8 @@ def sh(tmp_path_factory):
     def is_connected(member):
         return [run(f"ovsdb-client --timeout=1 wait unix:{member}.sock {name} connected").returncode == 0 for name in names.values()]
 
-    names, servers = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}, []
+    names = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
+    servers = []
     run("python -m pyovn.schemas schemas; echo must a b > expected").check_returncode()
     for short, name in names.items():
         run(f"{TOOL} create-cluster {short}1.db schemas/ovn-{short}.ovsschema unix:{short}1.raft").check_returncode()

@@ -25,7 +25,9 @@ lrp-add r2 r2-tenant 02:00:00:00:09:01 2001:db8:9::1/64 -- lsp-add-router-port t
 lrp-add r2 r2-outside 02:00:00:00:03:02 2001:db8::2/64 -- lsp-add-router-port outside outside-r2 r2-outside
 lrp-set-gateway-chassis r2-outside node1 -- lr-route-add r2 ::/0 2001:db8::fe
 """
-YES, NO, UNKNOWN = 0, 1, 2
+YES = 0
+NO = 1
+UNKNOWN = 2
 
 
 @pytest.fixture

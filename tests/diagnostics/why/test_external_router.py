@@ -16,7 +16,8 @@ OFFER = "-- --id=@row create DHCP_Options cidr=10.0.2.0/24 {} -- set Logical_Swi
 OTHER_ROUTER = OFFER.format("options:router=10.0.2.254")
 OWN_ROUTES = OFFER.format("""options:classless_static_route='"{169.254.169.254/32,10.0.2.2, 0.0.0.0/0,10.0.2.1}"'""")
 UNKNOWN_ADDRESSES = "lsp-add outside open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown"
-NO, UNKNOWN = 1, 2
+NO = 1
+UNKNOWN = 2
 
 
 @pytest.fixture

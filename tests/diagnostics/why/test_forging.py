@@ -38,7 +38,8 @@ PAIRS, FRAMES = 8, 25
 
 def is_foreseen(arrival, packet) -> bool:
     """Whether a packet is among those that `arrival` predicts."""
-    six, protocol = "ip6.src" in packet, protocol_of(packet)
+    six = "ip6.src" in packet
+    protocol = protocol_of(packet)
     get = lambda *fields: next((packet[field] for field in fields if field in packet), 0)  # noqa: E731
     values = [
         protocol, get("tcp.src", "udp.src", "icmp4.type", "icmp6.type"), get("tcp.dst", "udp.dst"), get("eth.src"), get("eth.dst"),
@@ -57,7 +58,8 @@ def is_foreseen(arrival, packet) -> bool:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_never_expectation_agrees_with_spoofed_frames_and_its_counterexamples_are_delivered(seed, record_property):
-    site, counts = Site(seed), dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
+    site = Site(seed)
+    counts = dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
     context = f"seed {seed}: {site.commands}"
     pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
     for sender in sorted({sender for sender, _ in pairs}):
@@ -112,7 +114,8 @@ def test_never_expectation_fails_if_a_link_local_address_is_reachable_through_a_
 @pytest.fixture(scope="module")
 def tenants():
     """Four gateway routers with SNAT, each with one VM and its own switch on the same physical network. `v1` has a floating IP."""
-    lab, commands = load("hosts: 1"), []
+    lab = load("hosts: 1")
+    commands = []
     for n in range(1, 5):
         commands += [
             f"lr-add r{n} -- set Logical_Router r{n} options:chassis=node1 -- ls-add s{n} -- ls-add e{n}",
@@ -142,7 +145,8 @@ def test_analysis_of_many_routers_on_one_provider_network_takes_a_bounded_number
 @pytest.mark.parametrize("seed", range(4 * int(FIRST), 4 * int(END)))
 def test_skipping_detours_from_outside_hides_no_traffic(seed, monkeypatch):
     def arriving():
-        network, found = read(lab), []
+        network = read(lab)
+        found = []
         for sender, well_behaved in product(("internet", "physical", "203.0.113.64/28", "198.51.100.0/24"), (False, True)):
             ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
             arrived = list(arrivals(network, *ends, ExposureTerms(ALL, well_behaved)))

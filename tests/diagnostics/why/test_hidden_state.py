@@ -11,7 +11,8 @@ pytestmark = pytest.mark.long
 
 def test_gateway_that_has_moved_without_an_announcement_is_doubted_until_its_bridge_forgets_the_old_place():
     lab = lab_with("set Logical_Router r1 options:disable_garp_rarp=true")
-    ping, question = "ping -c 1 -W 1 172.16.0.1", "pyovn why --no-preview --nb=tcp:192.168.0.1:6641 172.16.0.254 172.16.0.1"
+    ping = "ping -c 1 -W 1 172.16.0.1"
+    question = "pyovn why --no-preview --nb=tcp:192.168.0.1:6641 172.16.0.254 172.16.0.1"
     lab.must("node1", "ovn-nbctl set-connection ptcp:6641")
     lab.must("node1", "ovn-sbctl --all destroy MAC_Binding")
     assert pings(lab, "1.1.1.1") and lab.sh("outside", ping).status == 0

@@ -41,7 +41,8 @@ class Northbound(ReadOnlyClient):
 
     def __init__(self, path, *commands):
         dice = random.Random(path.name)
-        self.path, world = path, replace(disk_world(tables_for), new_uuid=lambda: str(UUID(int=dice.getrandbits(128))))
+        self.path = path
+        world = replace(disk_world(tables_for), new_uuid=lambda: str(UUID(int=dice.getrandbits(128))))
         create_file(world, str(path), schema_of(nb))
         self.file = open_file(world, str(path))
         super().__init__(self.file.database, str(path))
@@ -100,7 +101,8 @@ def db(tmp_path):
 
 def harmless(dice, number):
     """A command that leaves the traffic of vm1 as it is. Some change rows on its path."""
-    switch, name = dice.choice(("web", "db")), f"x{number}"
+    switch = dice.choice(("web", "db"))
+    name = f"x{number}"
     address = f"02:00:00:01:{number >> 8:02x}:{number & 255:02x} 10.9.{number >> 8}.{number & 255}"
     return dice.choice((
         f"ls-add r-{name} -- lsp-add r-{name} {name}",
@@ -138,7 +140,8 @@ def seeds(count):
 
 @pytest.mark.parametrize("seed", seeds(2 * len(BREAKS)))
 def test_one_breaking_change_is_found_among_harmless_ones_and_the_undo_restores_the_traffic(db, seed):
-    dice, (command, question, expected) = random.Random(seed), BREAKS[seed % len(BREAKS)]
+    dice = random.Random(seed)
+    command, question, expected = BREAKS[seed % len(BREAKS)]
     others = [harmless(dice, number) for number in range(12 if seed < len(BREAKS) else 150)]
     place = dice.randrange(len(others) - 3)
     together = [*others[place : place + 3], command]
@@ -170,7 +173,8 @@ def mistakes(dice, database):
 @pytest.mark.long
 @pytest.mark.parametrize("seed", seeds(4))
 def test_generated_mistake_in_a_random_cloud_is_found(tmp_path, seed):
-    dice, cloud = random.Random(seed), plan_cloud(seed)
+    dice = random.Random(seed)
+    cloud = plan_cloud(seed)
     db = Northbound(tmp_path / "nb.db", " -- ".join(cloud.commands))
     ends = [(one.name, other.name) for one, other in permutations(cloud.machines, 2) if one.switch != other.switch]
     questions = [f"{one} {other} tcp/80" for one, other in dice.sample(ends, len(ends))]
@@ -305,7 +309,8 @@ def test_undo_that_conflicts_or_closes_other_traffic_is_not_offered(db):
 
 
 def test_backup_is_compared_if_the_log_was_compacted(db):
-    backup, dice = db.backup(), random.Random(0)
+    backup = db.backup()
+    dice = random.Random(0)
     db.run("ls-add spare", *(harmless(dice, number) for number in range(8)), NO_ROUTER)
     db.file.compact("compacted")
     assert db.history()["result"] == "not found"

@@ -70,7 +70,8 @@ def test_check_refuses_health_checks_from_an_address_that_the_backend_cannot_ans
     change(lab, "lsp-set-addresses b '02:00:00:00:02:02 10.0.2.2 fd00::2' -- add Logical_Router_Port r2-blue networks '\"fd00::1/64\"'")
     change(lab, f"lsp-set-port-security b -- lb-add web '{vip}:80' '{backend}:80' -- ls-lb-add blue web")
     check = f"""-- --id=@c create Load_Balancer_Health_Check 'vip="{vip}:80"' -- set Load_Balancer web health_check=@c"""
-    line, mapping = f"must b {vip.strip('[]')} tcp/80", f"""'ip_port_mappings:"{backend}"="b:%s"'"""
+    line = f"must b {vip.strip('[]')} tcp/80"
+    mapping = f"""'ip_port_mappings:"{backend}"="b:%s"'"""
     lab.must("node1", f"echo {line} | pyovn check -")
     assert gate(lab, line, f"--dry-run {check} {mapping % free}").status == 0
     refused = gate(lab, line, f"{check} {mapping % source}")

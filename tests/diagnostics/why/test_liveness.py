@@ -74,7 +74,8 @@ def test_dead_gateway_makes_every_form_of_the_question_unknown_and_the_doctor_na
 
 
 def test_watched_line_becomes_unclear_when_its_host_loses_its_session():
-    net, (line,) = network(), parse_expectations("", "must a b")
+    net = network()
+    (line,) = parse_expectations("", "must a b")
     watched = WatchedNetwork(*servers(net))
     assert (check(watched, line, True).result, watched.follow_sessions()) == ("ok", False)
     net.stop("node2", "ovn-controller")
@@ -85,7 +86,8 @@ def test_watched_line_becomes_unclear_when_its_host_loses_its_session():
 @pytest.mark.long
 @pytest.mark.usefixtures("upstream_server")
 def test_watched_line_follows_a_heartbeat():
-    net, (line,) = network(), parse_expectations("", "must a b")
+    net = network()
+    (line,) = parse_expectations("", "must a b")
     northbound, southbound = servers(net)
     watched = WatchedNetwork(northbound, ServedDatabase(southbound.client, "OVN_Southbound", NodeSystem(net.nodes["node1"]).now))
     net.wait(200)

@@ -7,7 +7,9 @@ import pytest
 from tests.diagnostics.why.small_network import in_lab, type_in
 
 PORTS = "lsp-add web new -- lsp-set-addresses new '02:00:00:00:01:09 10.0.1.9' -- pg-add guests new -- pg-add nobody"
-HOLDS, FAILS, UNCLEAR = 0, 1, 2
+HOLDS = 0
+FAILS = 1
+UNCLEAR = 2
 
 
 @pytest.mark.long

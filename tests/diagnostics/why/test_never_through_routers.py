@@ -32,7 +32,8 @@ PROTECTED = (
 DHCP = """--id=@d create DHCP_Options cidr=198.51.100.0/24 options:router=198.51.100.1 options:server_id=198.51.100.1
 options:lease_time=60 'options:server_mac="02:00:00:00:09:01"' -- set Logical_Switch_Port p dhcpv4_options=@d"""
 EXPOSED = "acl-del outside -- clear Logical_Switch_Port p dhcpv4_options"
-OK, UNCLEAR = "ok", "unclear"
+OK = "ok"
+UNCLEAR = "unclear"
 CASES = {
     "a provider VM in a second public subnet": (EXPOSED, "p", UNCLEAR),
     "a provider VM in a second private subnet": (f"{EXPOSED} -- lsp-set-addresses p '02:00:00:00:09:09 192.168.9.42'", "p", UNCLEAR),

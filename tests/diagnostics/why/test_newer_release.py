@@ -70,7 +70,8 @@ def northbound(*, is_newer=True):
         insert("Logical_Router", name="r", static_routes=named("r"), options=settings(dynamic_routing_redistribute="hub-spoke")),
     ]
     if is_newer:
-        tables, schema["version"] = schema["tables"], "7.19.0"
+        tables = schema["tables"]
+        schema["version"] = "7.19.0"
         tables["Network_Function"]["columns"]["outport"]["type"].update(min=0, max=1)
         tables["Network_Function_Group"]["columns"]["mode"]["type"]["key"]["enum"] = ["set", ["inline", "vtap"]]
         tables["Address_Set"]["columns"]["options"] = tables["Logical_Router"]["columns"]["options"]
@@ -102,7 +103,8 @@ def southbound(file, *, is_newer=True):
         schema["tables"]["Logical_Flow"]["columns"]["table_id"]["type"]["key"]["maxInteger"] = 34
     store = scratch(sb)
     Northd(read_database(nb, file), store).tick(0.0)
-    source, target = store.database, empty(schema)
+    source = store.database
+    target = empty(schema)
     operations = []
     for table in source.schema.tables:
         for row in transact_json(source, [{"op": "select", "table": table, "where": []}])[0]["rows"]:
@@ -159,7 +161,8 @@ def test_unknown_options_count_only_once_a_newer_northd_has_written_its_version(
 
 
 def test_rows_of_a_known_release_cost_no_request():
-    requests, fetch = [], fetch_through(ReadOnlyClient(northbound(is_newer=False), ""), nb.SCHEMA)
+    requests = []
+    fetch = fetch_through(ReadOnlyClient(northbound(is_newer=False), ""), nb.SCHEMA)
     network = ReadNetwork(lambda *request: requests.append(request) or fetch(*request), fetch_in(scratch(sb)))
     rows = network.northbound.where(nb.LogicalRouter)
     assert not network.newer_release
@@ -179,7 +182,8 @@ def test_a_correction_of_the_known_release_is_not_newer(version, is_newer):
 
 
 def ctl(module, *words):
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     status = module.run(list(words), {}, out=out, err=err, connect=connect)
     print(out.getvalue(), err.getvalue())
     return status

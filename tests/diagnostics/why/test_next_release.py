@@ -28,7 +28,8 @@ SSH = "ip4.src == 10.0.1.3 && ip4.dst == 10.0.2.2 && ip.ttl == 9 && tcp.flags ==
     ],
 )
 def test_why_answers_as_for_the_known_release(question, status, said, capsys):
-    found, (out, err) = why.main([f"--nb={RECORDING}", *question.split()]), capsys.readouterr()
+    found = why.main([f"--nb={RECORDING}", *question.split()])
+    out, err = capsys.readouterr()
     assert (found, said in out, "OVN 26.03.90" in err) == (status, True, True), out + err
 
 

@@ -58,7 +58,8 @@ def of_newer_release(fetch):
 
 def traced(network, source, target, traffic):
     """The tables that the request and the reply pass."""
-    seen, sent = [], answering._sent
+    seen = []
+    sent = answering._sent
 
     def record(question):
         attempts = sent(question)
@@ -75,11 +76,15 @@ def traced(network, source, target, traffic):
 @pytest.mark.parametrize("seed", [pytest.param(seed, marks=[pytest.mark.long] * (seed != SEEDS[0])) for seed in SEEDS])
 def test_damaged_flow_or_unknown_option_on_the_path_gives_the_true_verdict_or_unknown(seed):
     plan = plan_cloud(seed)
-    whole, random, doubted = read(bring_up(plan)), plan.random, 0
-    north, south = whole.northbound.fetch, whole.southbound.fetch
+    whole = read(bring_up(plan))
+    random = plan.random
+    doubted = 0
+    north = whole.northbound.fetch
+    south = whole.southbound.fetch
     for _ in range(4):
         question = *random.sample([*(each.name for each in plan.machines), "internet"], 2), random.choice(("icmp", "tcp/80"))
-        truth, tables = verdicts(whole, *question), traced(whole, *question)
+        truth = verdicts(whole, *question)
+        tables = traced(whole, *question)
         deciding = [table for table in tables if table.actions != "next;"]
         for table in [*random.sample(deciding, min(2, len(deciding))), *tables[-1:]]:
             column, damage = random.choice(DAMAGES)

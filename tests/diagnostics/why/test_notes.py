@@ -40,7 +40,8 @@ def test_bfd_state_is_read_from_the_local_tunnel_interface(net):
 
 
 def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
-    network, interfaces = read(net), [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
+    network = read(net)
+    interfaces = [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
     found = explain(
         Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=typed_rows(vswitch.Interface, interfaces))
     )
@@ -96,7 +97,8 @@ def test_host_whose_controller_has_exited_may_still_forward_without_tunnels():
     type_in(net, "lsp-set-options vm2 requested-chassis=node2 -- lsp-set-options vm3 requested-chassis=node2")
     net.must("node2", "ovn-appctl -t ovn-controller exit")
     for (source, host), status in {("vm3", "node2"): 2, ("vm1", "node1"): 1}.items():
-        outcome, ping = net.sh("node1", f"pyovn why {source} vm2"), net.sh(host, f"ip netns exec {source} ping -c 2 -W 1 10.0.2.2")
+        outcome = net.sh("node1", f"pyovn why {source} vm2")
+        ping = net.sh(host, f"ip netns exec {source} ping -c 2 -W 1 10.0.2.2")
         assert (outcome.status, ping.status == 0) == (status, status == 2), outcome.out
         assert "or whose ovn-controller has been stopped" in outcome.out and "ovn-ctl start_controller" in outcome.out
         assert "rejects the fix" not in outcome.out

@@ -349,7 +349,8 @@ def test_node_ports_enter_at_the_gateway_router_of_their_network(node, name):
 
 def test_packets_from_outside_need_snat_for_a_backend_in_another_zone(zones):
     type_in(zones, GATEWAY_ROUTER.replace("10.0.2.2:80", "10.0.9.5:80") + "set Logical_Router r1 options:lb_force_snat_ip=router_ip")
-    question, change = "internet 172.16.0.1 tcp/30080", "set Load_Balancer node-port options:skip_snat=true"
+    question = "internet 172.16.0.1 tcp/30080"
+    change = "set Load_Balancer node-port options:skip_snat=true"
     assert statuses(zones, question) == {YES}
     assert zones.sh("node1", f"echo must {question} | ovn-nbctl --check=- {change}").status == 1
     type_in(zones, change)

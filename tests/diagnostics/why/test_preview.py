@@ -128,8 +128,10 @@ def is_listed(found, sender, target):
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
 def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     """After "no change found", no new frame arrives, and no frame with its sender's own addresses is lost."""
-    site, counts = Site(seed), Counter()
-    random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
+    site = Site(seed)
+    counts = Counter()
+    random = site.random
+    frames = [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
     after = [site.receivers(*each) for each in frames]
     for number in range(CHANGES):
         name = random.choice(sorted(site.lab.vms))
@@ -222,7 +224,8 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
     ],
 )
 def test_nbctl_check_commits_only_changes_that_break_no_expectation(net, commands, said):
-    before, outcome = rows_of(net), net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
+    before = rows_of(net)
+    outcome = net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
     assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
     assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
 
@@ -278,7 +281,8 @@ def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_mus
 )
 def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status, repeats):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
-    others, guards = [meanwhile], foresight._unchanged
+    others = [meanwhile]
+    guards = foresight._unchanged
     monkeypatch.setattr(
         foresight, "_unchanged", lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables)
     )

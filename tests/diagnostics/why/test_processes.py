@@ -168,7 +168,8 @@ def previewed(central, words, by_northd):
 def test_preview_computed_by_northd_equals_the_one_computed_by_nbctl(central, words, status, said):
     (central.folder / "gate").write_text("must web db tcp/5432\n")
     before = central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout
-    (forked, compiled), (own, compiled_own) = previewed(central, words, True), previewed(central, words, False)
+    forked, compiled = previewed(central, words, True)
+    own, compiled_own = previewed(central, words, False)
     assert (compiled, compiled_own) == (False, True)
     assert forked == own and forked[0] == status and said in "".join([forked[1], *forked[2]])
     assert central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout == before

@@ -94,13 +94,15 @@ def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage,
         (lambda: run_nbctl("--preview", "lsp-del", "db2"), 0, "lost"),
         (lambda: run_nbctl("lsp-del", "db2"), 1, "is a file, which is only read"),
     ):
-        found, (out, err) = command(), capsys.readouterr()
+        found = command()
+        out, err = capsys.readouterr()
         assert (found, said in out, warning in err, bool(err)) == (status, True, True, bool(warning)), out + err
 
 
 @pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
 def test_ovn_nbctl_problems_reads_the_files_of_each_release(archive, tmp_path):
-    out, files = io.StringIO(), unpacked(archive, tmp_path)
+    out = io.StringIO()
+    files = unpacked(archive, tmp_path)
     assert nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect) == 0, out.getvalue()
 
 

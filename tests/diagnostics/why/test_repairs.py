@@ -72,7 +72,8 @@ CASES = {
 
 @pytest.mark.parametrize(("mistake", "question", "words"), CASES.values(), ids=CASES)
 def test_tested_fix_restores_the_traffic(mistake, question, words):
-    lab, address = lab_with(mistake), question.split()[1].replace("internet", "1.1.1.1")
+    lab = lab_with(mistake)
+    address = question.split()[1].replace("internet", "1.1.1.1")
     answer = asked(lab, question)
     assert words in " ".join(answer["remedy"]) and not pings(lab, address), answer
     apply(lab, answer)

@@ -20,7 +20,9 @@ FORWARD = "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 forward"
 FLOATING_IP = "lr-nat-add r2 dnat_and_snat 198.51.100.9 10.0.2.2"
 ON_LINK_FLOATING_IP = "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2"
 DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
-YES, NO, UNKNOWN = 0, 1, 2
+YES = 0
+NO = 1
+UNKNOWN = 2
 
 
 @pytest.fixture

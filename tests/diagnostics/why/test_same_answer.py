@@ -17,7 +17,8 @@ from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.why.ways import in_lab, through_northd, through_sockets
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
-QUESTIONS, TRAFFIC = 8, ("icmp", "tcp/80", "tcp/22", "udp/53")
+QUESTIONS = 8
+TRAFFIC = ("icmp", "tcp/80", "tcp/22", "udp/53")
 NAMED = nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancer
 OTHER_TENANT = (
     "ls-add other -- lr-add other-r -- lrp-add other-r other-p 02:00:00:77:00:01 10.77.0.1/24 -- lsp-add-router-port other other-q other-p"
@@ -72,7 +73,9 @@ def test_sockets_files_the_lab_and_ovn_northd_agree(cloud, tmp_path):
         lab.must("node1", f"ovsdb-client backup unix:/var/run/ovn/ovn{name}_db.sock >{name}.db")
     with serving(lab, tmp_path) as sockets:
         for sender, target, traffic in questions:
-            words, by_northd, by_sockets = [sender.whole[0], target.whole[0], traffic], StringIO(), StringIO()
+            words = [sender.whole[0], target.whole[0], traffic]
+            by_northd = StringIO()
+            by_sockets = StringIO()
             through_northd(lab, ["--json", "--no-preview", *words], by_northd, may_decline=True)
             through_sockets(sockets, ["--json", "--no-preview", *words], by_sockets)
             answers = [

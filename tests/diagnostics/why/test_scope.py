@@ -32,7 +32,8 @@ CHANGES = 3
 
 def changed(northbound, command):
     """A preview of a command; None if it is refused."""
-    preview, output = Preview(northbound.database(nb, ""), scratch(sb)), StringIO()
+    preview = Preview(northbound.database(nb, ""), scratch(sb))
+    output = StringIO()
     return None if nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda _: PreviewClient(preview)) else preview
 
 
@@ -68,8 +69,10 @@ def random_change(northbound, random):
         return sorted(northbound.store.rows(table).values(), key=lambda row: row.uuid)
 
     ports = [row for row in rows(nb.LogicalSwitchPort) if row.type == "" and len(" ".join(row.addresses).split()) > 1]
-    port, rules = random.choice(ports), rows(nb.NAT)
-    switch, router = next(row for row in rows(nb.LogicalSwitch) if port.uuid in row.ports), random.choice(rows(nb.LogicalRouter))
+    port = random.choice(ports)
+    rules = rows(nb.NAT)
+    switch = next(row for row in rows(nb.LogicalSwitch) if port.uuid in row.ports)
+    router = random.choice(rows(nb.LogicalRouter))
     own = [word for row in ports for word in row.addresses[0].split()[1:]]
     virtual = [row.external_ip for row in rules] + [vip.rpartition(":")[0].strip("[]") for row in rows(nb.LoadBalancer) for vip in row.vips]
     address = random.choice([each for each in (*own, *virtual, "1.1.1.1") if "." in each or each.count(":") > 1])
@@ -100,7 +103,9 @@ def random_change(northbound, random):
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
 @pytest.mark.parametrize("kind", ["random cloud", "tenants"])
 def test_random_change_has_the_same_effects_as_among_all_pairs(kind, seed, record_property):
-    northbound, random, counts = tenants(3) if kind == "tenants" else Northbound(" -- ".join(plan_cloud(seed).commands)), Random(seed), []
+    northbound = tenants(3) if kind == "tenants" else Northbound(" -- ".join(plan_cloud(seed).commands))
+    random = Random(seed)
+    counts = []
     while len(counts) < CHANGES:
         command = random_change(northbound, random)
         if preview := changed(northbound, command):
@@ -122,7 +127,8 @@ def tenants(count):
             f"acl-add s{at} to-lport 2 'ip4.src == 10.0.{at}.0/24' allow-related",
         )
         for vm in (2, 3):
-            name, address = f"vm{at}-{vm}", f"'02:00:00:03:{at:02x}:0{vm} 10.0.{at}.{vm}'"
+            name = f"vm{at}-{vm}"
+            address = f"'02:00:00:03:{at:02x}:0{vm} 10.0.{at}.{vm}'"
             northbound.add(f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}")
     return northbound
 
@@ -264,7 +270,8 @@ def test_acl_of_a_group_with_a_virtual_port_opens_the_same_as_among_all_pairs():
 
 
 def test_virtual_port_in_a_group_does_not_widen_the_targets(monkeypatch):
-    scopes, create = [], Scope.__init__
+    scopes = []
+    create = Scope.__init__
     monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
     consequences(changed(with_virtual_port(tenants(2)), GROUP_ACL), None, 1)
     assert scopes[-1].forged
@@ -272,7 +279,9 @@ def test_virtual_port_in_a_group_does_not_widen_the_targets(monkeypatch):
 
 
 def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
-    scopes, sizes, create = [], [], Scope.__init__
+    scopes = []
+    sizes = []
+    create = Scope.__init__
     monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
     for count in (3, 6):
         consequences(changed(tenants(count), ROUTE_AND_ACL), None, 1)
@@ -285,7 +294,8 @@ def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
 @pytest.mark.parametrize("count", [0, 3, 100])
 def test_long_sets_of_addresses_combine_like_sets_of_numbers(count):
     random = Random(count)
-    many, some = set(random.sample(range(3000), 1000)), set(random.sample(range(3000), count))
+    many = set(random.sample(range(3000), 1000))
+    some = set(random.sample(range(3000), count))
     for operation in (and_, xor, or_, sub):
         assert operation(exactly(many), exactly(some)) == exactly(operation(many, some))
         assert operation(exactly(some), exactly(many)) == exactly(operation(some, many))

@@ -25,8 +25,11 @@ GATEWAY = (
     "lrp-add r out 02:00:00:00:09:01 198.18.2.10/24 -- lsp-add-router-port provider to-r out -- lrp-set-gateway-chassis out node3"
     " -- lr-route-add r 0.0.0.0/0 198.18.2.1 -- lr-nat-add r dnat_and_snat 198.18.2.20 10.0.1.2"
 )
-FAR, FLOATING = "192.0.2.7", "198.18.2.20"
-YES, NO, UNKNOWN = 0, 1, 2
+FAR = "192.0.2.7"
+FLOATING = "198.18.2.20"
+YES = 0
+NO = 1
+UNKNOWN = 2
 CUTS = [
     "lsp-del {port}",
     "lsp-set-enabled {port} disabled",

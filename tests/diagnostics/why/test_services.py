@@ -5,7 +5,8 @@ import pytest
 from tests.diagnostics.why.small_network import type_in
 
 OPTIONS = """options:server_id=10.0.1.1 options:server_mac='"02:00:00:00:01:01"' options:router=10.0.1.1"""
-LEASE, SERVER = "cidr=10.0.1.0/24 options:lease_time=60", "options:dns_server=10.0.2.2"
+LEASE = "cidr=10.0.1.0/24 options:lease_time=60"
+SERVER = "options:dns_server=10.0.2.2"
 ROUTE = """options:classless_static_route='"{169.254.169.254/32,10.0.1.9, 0.0.0.0/0,10.0.1.1}"'"""
 METADATA = "lsp-add web meta -- lsp-set-type meta localport -- lsp-set-addresses meta '02:00:00:00:01:09 10.0.1.9'"
 

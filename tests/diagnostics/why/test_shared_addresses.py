@@ -18,7 +18,8 @@ def port(name, addresses, more="", switch="db"):
     return f"""lsp-add {switch} {name} -- set {PORT} {name} 'addresses="{addresses}"' {more}"""
 
 
-SAME_IP, SAME_MAC = "02:00:00:00:02:09 10.0.2.2", "02:00:00:00:02:02 10.0.2.9"
+SAME_IP = "02:00:00:00:02:09 10.0.2.2"
+SAME_MAC = "02:00:00:00:02:02 10.0.2.9"
 UNKNOWN = f"add {PORT} vm3 addresses unknown -- add {PORT} NEW addresses unknown"
 SECOND_ROUTER = "lr-add r2 -- lrp-add r2 r2-outside {} -- lsp-add-router-port outside NEW r2-outside"
 CONFLICTS = {
@@ -42,7 +43,8 @@ CONFLICTS = {
 @pytest.mark.parametrize("conflict", CONFLICTS.values(), ids=CONFLICTS)
 def test_traffic_that_uses_a_duplicate_address_is_unknown(net, name, conflict):
     commands, pair, owner, address = conflict
-    commands, before = commands.replace("NEW", name), rows_of(net)
+    commands = commands.replace("NEW", name)
+    before = rows_of(net)
     refused = gate(net, f"must {pair}", commands)
     assert refused.status == 1 and rows_of(net) == before
     type_in(net, commands)
@@ -101,7 +103,8 @@ def test_traffic_between_a_virtual_address_and_the_vm_that_holds_it_is_left_out(
         assert gate(lab, line, "--dry-run acl-add db to-lport 1 icmp drop").status == 1
 
 
-FLOATING_MAC, GATEWAY_MAC = "02:00:00:00:03:21", "02:00:00:00:03:01"
+FLOATING_MAC = "02:00:00:00:03:21"
+GATEWAY_MAC = "02:00:00:00:03:01"
 FLOATING_IP = f"lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2 vm1 {FLOATING_MAC}"
 SECOND_SWITCH = "ls-add second -- lsp-add-localnet-port second second-physical physnet1"
 

@@ -62,7 +62,8 @@ def apply_fixes(net: Cloud, mistake: Mistake, found: dict) -> None:
 
 def main(names: list[str]) -> int:
     """Test the named mistakes and print a line for each. With PYOVN_DAEMONS=path, use the daemons on PATH."""
-    net, failures = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path"), 0
+    net = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path")
+    failures = 0
     topology_file.build(topology_file.read("hosts = 2"), net)
     build(net)
     before = snapshot_of(net)

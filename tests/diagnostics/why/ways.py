@@ -12,7 +12,8 @@ from pyovn.programs.client.ctl import connect
 
 class _WithNorthd(HostAccess):
     def __init__(self, lab):
-        self._lab, self.has_answered = lab, False
+        self._lab = lab
+        self.has_answered = False
 
     def ask_compiler(self, request):
         reply = self._lab.must("node1", f"ovn-appctl -t ovn-northd pyovn/why {shlex.quote(request)}").strip()

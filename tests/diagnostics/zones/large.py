@@ -13,12 +13,16 @@ import msgspec
 from pyovn.ovsdb.storage.log import encode
 from tests.diagnostics.zones.nodes import node_files, write
 
-NODES, PODS, SERVICES, NAMESPACES = range(1, 251), range(10, 39), range(1000), range(100)
+NODES = range(1, 251)
+PODS = range(10, 39)
+SERVICES = range(1000)
+NAMESPACES = range(100)
 
 
 def _commands(me):
     for pod in PODS:
-        name, address = f"shop_pod{me}-{pod}", f"'0a:58:0a:f4:{me:02x}:{pod:02x} 10.244.{me}.{pod}'"
+        name = f"shop_pod{me}-{pod}"
+        address = f"'0a:58:0a:f4:{me:02x}:{pod:02x} 10.244.{me}.{pod}'"
         yield f"lsp-add n{me} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}"
         yield f"set Logical_Switch_Port {name} external_ids:namespace=shop external_ids:pod=true"
     for number in SERVICES:

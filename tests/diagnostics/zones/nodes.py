@@ -28,7 +28,8 @@ class _Client:
 
 
 def run_ctl(program, database, commands):
-    out, words = io.StringIO(), shlex.split(" -- ".join(commands))
+    out = io.StringIO()
+    words = shlex.split(" -- ".join(commands))
     assert program.run(words, {}, out=out, err=out, connect=lambda target: _Client(database)) == 0, out.getvalue()
 
 
@@ -41,7 +42,8 @@ def _northbound(me, others):
     yield "set Logical_Switch transit other_config:requested-tnl-key=16711683 other_config:interconn-ts=transit"
     yield f"set Logical_Switch_Port tstor-n{me} options:requested-tnl-key={me}"
     for other in others:
-        port, address = f"tstor-n{other}", f"0a:58:64:58:00:{other:02x} 100.88.0.{other}/16"
+        port = f"tstor-n{other}"
+        address = f"0a:58:64:58:00:{other:02x} 100.88.0.{other}/16"
         yield f"lsp-add transit {port} -- lsp-set-type {port} remote -- lsp-set-addresses {port} '{address}'"
         yield f"lsp-set-options {port} requested-tnl-key={other} requested-chassis=n{other}"
         yield f"lr-route-add cluster 10.244.{other}.0/24 100.88.0.{other}"
@@ -49,7 +51,8 @@ def _northbound(me, others):
 
 def node_files(me, nodes=(1, 2), northbound=(), southbound=(), *, time_ms=0):
     """The bytes of a node's two files, after some further commands. Its UUIDs end with its number."""
-    uuids, others = (f"{number:08x}-0000-4000-8000-{me:012x}" for number in count(1)), [each for each in nodes if each != me]
+    uuids = (f"{number:08x}-0000-4000-8000-{me:012x}" for number in count(1))
+    others = [each for each in nodes if each != me]
     databases = [Database(schema_of(module), tables_of(module), uuids.__next__) for module in (nb, sb)]
     run_ctl(nbctl, databases[0], ["init"])
     run_ctl(nbctl, databases[0], [*_northbound(me, others), *northbound])

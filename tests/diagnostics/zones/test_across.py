@@ -47,7 +47,8 @@ def test_path_continues_in_the_zone_of_a_remote_port(three, capsys):
 
 
 def test_only_the_zones_on_the_path_are_loaded(three, capsys, monkeypatch):
-    loaded, load = [], FileSource.load
+    loaded = []
+    load = FileSource.load
     monkeypatch.setattr(FileSource, "load", lambda source: loaded.append(source.name[-7:]) or load(source))
     status, text = run(capsys, f"why --nb={three} --no-preview shop_pod1 10.96.0.1 tcp/80")
     assert (status, loaded) == (1, ["x1_nbdb", "x1_sbdb", "x2_nbdb", "x2_sbdb"])
@@ -234,7 +235,8 @@ def layer2(me, other):
 @pytest.mark.long
 def test_switch_that_spans_zones_applies_the_rules_of_each_port_in_its_own_zone(tmp_path, capsys):
     rule = "acl-add flat {} 1 'inport == \"vm1\" && tcp.dst == {}' drop".format
-    first, second = (rule("from-lport", 1), rule("to-lport", 2)), (rule("from-lport", 3), rule("to-lport", 4))
+    first = (rule("from-lport", 1), rule("to-lport", 2))
+    second = (rule("from-lport", 3), rule("to-lport", 4))
     cluster(tmp_path, [(*layer2(1, 2), *first)], [(*layer2(2, 1), *second)])
     assert [run(capsys, f"why --nb={tmp_path} vm1 vm2 tcp/{port}")[0] for port in (1, 2, 3, 4)] == [1, 0, 0, 1]
     assert "tcp/2,3\n" in run(capsys, f"why --nb={tmp_path} vm1 vm2 tcp/1-4")[1].replace("2-3", "2,3")
@@ -312,7 +314,8 @@ def test_map_answers_across_zones_with_the_boxes_of_its_picture():
 
 @pytest.mark.long
 def test_map_of_several_zones_says_that_it_does_not_follow_their_servers(tmp_path):
-    place, program = Place(cluster(tmp_path, [], [])), Path(sys.executable).with_name("pyovn")
+    place = Place(cluster(tmp_path, [], []))
+    program = Path(sys.executable).with_name("pyovn")
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "ovnkube-node-x1_nbdb").returncode == 0
     zones = f"--nb=unix:{tmp_path}/db.sock", f"--nb={tmp_path}/ovnkube-node-x2_nbdb"
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
@@ -326,7 +329,8 @@ def test_map_of_several_zones_says_that_it_does_not_follow_their_servers(tmp_pat
 @pytest.fixture
 def loaded(monkeypatch):
     """The ends of the names of the northbound files that are loaded."""
-    names, load = [], FileSource.load
+    names = []
+    load = FileSource.load
 
     def noting(source):
         if source.name.endswith("nbdb"):
@@ -350,7 +354,8 @@ def test_check_loads_only_the_zones_of_its_lines(three, loaded, tmp_path, capsys
 
 
 def test_problems_frees_each_zone_before_it_reads_the_next(three, capsys, monkeypatch):
-    alive, load = [], FileSource.load
+    alive = []
+    load = FileSource.load
 
     def counting(source):
         if source.name.endswith("nbdb"):

@@ -219,7 +219,8 @@ def zst(data):
 
 @needs_zstd
 def test_archive_that_is_compressed_with_zstd_is_read(tmp_path):
-    noise, skippable = Random(0).randbytes(300_000), b"\x50\x2a\x4d\x18" + bytes(4)
+    noise = Random(0).randbytes(300_000)
+    skippable = b"\x50\x2a\x4d\x18" + bytes(4)
     members = {"journal.zst": zst(noise), "noise": noise, "a_nbdb.zst": zst(node(1)[0]), "a_sbdb": node(1)[1]}
     (tmp_path / "a").write_bytes(skippable + tar(members, zst))
     assert is_bundle(str(tmp_path / "a"))
@@ -275,7 +276,8 @@ def test_commands_of_the_manual_collect_the_databases_of_all_nodes(tmp_path, cap
 
 @pytest.mark.long
 def test_damaged_archive_gives_databases_or_a_refusal(tmp_path):
-    members, random = {"d/ovnnb_db.db": node(1)[0][:3000], "ü" * 90: b"text", "inner.zip": zipped({"a": tar({"b": b"c"})})}, Random(0)
+    members = {"d/ovnnb_db.db": node(1)[0][:3000], "ü" * 90: b"text", "inner.zip": zipped({"a": tar({"b": b"c"})})}
+    random = Random(0)
     outcomes = set()
     for whole in (tar(members), tar(members, gzip.compress), tar(members, xz), zipped(members), tar({"a": zipped(members)})):
         for _ in range(300):

@@ -299,7 +299,8 @@ def test_members_of_a_busy_cluster_give_true_or_unknown_answers(seed, tmp_path, 
         applied ^= {toggle}
 
     # Each member is copied at a moment of its own, and may not know yet that its last entry has committed.
-    lengths, known = [], []
+    lengths = []
+    known = []
     for number in range(random.randint(1, 3)):
         for module, name in ((nb, "ovnnb_db.db"), (sb, "ovnsb_db.db")):
             length = random.randint(first[module], len(cloud.logs[module]))

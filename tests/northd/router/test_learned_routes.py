@@ -54,7 +54,8 @@ def test_learned_route_gets_a_routing_flow(case: str) -> None:
     prefix, hop, rank, source = CASES[case]
     pair = compiled()
     learn(pair, prefix, hop)
-    (priority, ip), register = rank.split(), "xxreg0" if ":" in hop else "reg0"
+    priority, ip = rank.split()
+    register = "xxreg0" if ":" in hop else "reg0"
     assert routes(pair, prefix) == [
         f"{priority} reg7 == 0 && {ip}.dst == {prefix} -> {START}{register} = {hop}; {source}; {END}reg9[9] = {int(':' not in hop)}; next;"
     ]
@@ -118,6 +119,7 @@ def test_port_that_moves_to_another_router_loses_its_learned_routes() -> None:
     other = nb.LogicalRouter("lr2", name="lr2", options=options, ports=("out",))
     pair.load([other, nb.LogicalRouter("lr", name="lr", options=options), out])
     assert not pair.southbound(sb.LearnedRoute)
-    (route,), (binding,) = pair.southbound(sb.AdvertisedRoute), pair.southbound(sb.PortBinding)
+    (route,) = pair.southbound(sb.AdvertisedRoute)
+    (binding,) = pair.southbound(sb.PortBinding)
     datapath = next(row for row in pair.southbound(sb.DatapathBinding) if row.nb_uuid == "lr2")
     assert (route.datapath, route.logical_port, binding.datapath) == (datapath.uuid, binding.uuid, datapath.uuid)

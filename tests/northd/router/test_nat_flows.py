@@ -48,7 +48,8 @@ def test_gateway_port_gets_snat_flows_that_are_restricted_to_one_chassis(rule: N
 
 def test_allowed_and_exempted_external_ips_restrict_nat() -> None:
     friends = AddressSet("friends", name="friends")
-    inside, outside = "ip && ip4.src == 10.0.0.3", "ip && ip4.dst == 172.16.0.3"
+    inside = "ip && ip4.src == 10.0.0.3"
+    outside = "ip && ip4.dst == 172.16.0.3"
     rows = [*at_a_gateway_router(floating(exempted_ext_ips="friends")), friends]
     check_among(rows, Stage.LR_OUT_SNAT, f"35 {inside} && ip4.dst == $friends -> next;")
     check_among(rows, Stage.LR_IN_DNAT, f"102 {outside} && ip4.src == $friends -> next;")
@@ -93,7 +94,8 @@ def test_distributed_nat_is_not_redirected_to_the_gateway() -> None:
 
 
 def test_connections_of_nat_addresses_are_committed_to_the_snat_zone() -> None:
-    out, back = f"ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW}", f"ip && ip4.dst == 10.0.0.0/24 && {IN}"
+    out = f"ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW}"
+    back = f"ip && ip4.dst == 10.0.0.0/24 && {IN}"
     check(at_a_gateway_port(snat()), Stage.LR_OUT_POST_UNDNAT, f"70 {out} -> ct_next(snat);")
     check(at_a_gateway_port(snat()), Stage.LR_OUT_POST_SNAT, f"153 {back} && ct.new -> ct_commit_to_zone(snat);")
     check_among(at_a_gateway_port(snat()), Stage.LR_OUT_SNAT, f"153 {back} && {NEW} -> ct_snat;")
@@ -137,7 +139,8 @@ def test_invalid_nat_rule_still_enables_conntrack() -> None:
 
 
 def test_icmp_payloads_are_translated_if_every_chassis_supports_it() -> None:
-    rule, came = floating(options={"stateless": "true"}), f"ip && ip4.dst == 172.16.0.3 && {IN}"
+    rule = floating(options={"stateless": "true"})
+    came = f"ip && ip4.dst == 172.16.0.3 && {IN}"
     able = Chassis("hv8", name="hv8", encaps=("e",), other_config={"icmp4-inner-ip4-src": "true"})
     plain = f"100 {came} -> ip4.dst=10.0.0.3; next;"
     errors = f"101 {came} && icmp4.type == {{3, 11, 12}} -> icmp4.inner_ip4.src = 10.0.0.3; ip4.dst=10.0.0.3; next;"

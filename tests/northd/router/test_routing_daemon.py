@@ -12,7 +12,8 @@ from pyovn.schemas.nb import BFD
 from tests.northd.compiled import check_among, flows, port, router, router_port, switch, towards
 
 MAC = "00:00:00:00:ff:01"
-TO_DAEMON, BOTH = 'outport = "daemon"; output;', 'clone { outport = "daemon"; output; }; outport = "side"; output;'
+TO_DAEMON = 'outport = "daemon"; output;'
+BOTH = 'clone { outport = "daemon"; output; }; outport = "side"; output;'
 
 
 def rows(**options: Any) -> list[Table]:

@@ -13,7 +13,8 @@ MAC = "00:00:00:00:00:01"
 def test_fdb_entry_is_kept_only_if_its_port_and_datapath_exist() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("any", "unknown"))])
-    (datapath,), (binding,) = pair.southbound(sb.DatapathBinding), pair.southbound(sb.PortBinding)
+    (datapath,) = pair.southbound(sb.DatapathBinding)
+    (binding,) = pair.southbound(sb.PortBinding)
     pair.hear(
         Insert(sb.FDB, {"mac": MAC, "dp_key": datapath.tunnel_key, "port_key": binding.tunnel_key}),
         Insert(sb.FDB, {"mac": "00:00:00:00:00:02", "dp_key": datapath.tunnel_key, "port_key": 99}),
@@ -27,7 +28,8 @@ def test_mac_bindings_and_dynamic_routes_are_deleted_with_their_router() -> None
     out = router_port("out", MAC, "10.0.0.1/24")
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
     pair.load([nb.NBGlobal("global"), *router(out, options=options)])
-    (datapath,), (binding,) = pair.southbound(sb.DatapathBinding), pair.southbound(sb.PortBinding)
+    (datapath,) = pair.southbound(sb.DatapathBinding)
+    (binding,) = pair.southbound(sb.PortBinding)
     at_port = {"datapath": datapath.uuid, "logical_port": binding.uuid}
     pair.hear(
         Insert(sb.MACBinding, {"logical_port": "out", "ip": "10.0.0.2", "mac": MAC, "datapath": datapath.uuid}),

@@ -10,7 +10,10 @@ from pyovn.schemas import nb, sb
 from tests.northd.compiled import port, switch
 from tests.northd.stores import Pair
 
-MACHINE, CONTAINER, VIRTUAL, OTHER = port_kind("", None), port_kind("", "vm"), port_kind("virtual", None), port_kind("localport", "vm")
+MACHINE = port_kind("", None)
+CONTAINER = port_kind("", "vm")
+VIRTUAL = port_kind("virtual", None)
+OTHER = port_kind("localport", "vm")
 
 
 @pytest.mark.parametrize(
@@ -46,6 +49,7 @@ def test_port_binding_is_recreated_when_the_port_becomes_a_container_port() -> N
 
 def test_port_binding_is_recreated_when_the_port_moves_to_another_switch() -> None:
     pair = claimed()
-    leaves, comes = Mutation("ports", "delete", ("vm",)), Mutation("ports", "insert", ("vm",))
+    leaves = Mutation("ports", "delete", ("vm",))
+    comes = Mutation("ports", "insert", ("vm",))
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [leaves]), Mutate(nb.LogicalSwitch, by_uuid("other"), [comes]))
     assert (binding(pair).up, binding(pair).tunnel_key) == (False, 1)

@@ -9,7 +9,8 @@ from pyovn.northd.switch.arp_proxy import parse_proxy
 from pyovn.ovsdb.row import Table
 from tests.northd.compiled import check_among, port, router, router_port, switch
 
-MAC, OWN = "00:00:00:00:ff:01", "0a:00:00:00:00:01"
+MAC = "00:00:00:00:ff:01"
+OWN = "0a:00:00:00:00:01"
 
 
 def rows(proxy: str) -> list[Table]:

@@ -25,8 +25,11 @@ def named(db, ref):
 class World:
     def __init__(self):
         database = new_database(nb)
-        self.client, self.store, self.other = Local(database), Local(database), Local(new_database(sb))
-        stores, tables = {nb.__name__: self.store, sb.__name__: self.other}, {nb.__name__: (nb.AddressSet,), sb.__name__: ()}
+        self.client = Local(database)
+        self.store = Local(database)
+        self.other = Local(new_database(sb))
+        stores = {nb.__name__: self.store, sb.__name__: self.other}
+        tables = {nb.__name__: (nb.AddressSet,), sb.__name__: ()}
         self.editor = Editor(stores, tables, each((nb.AddressSet, named)), log=logging.getLogger("editor"))
 
     def ask(self, **wishes):

@@ -10,7 +10,8 @@ from pyovn.query.edits.values import Edit, Join, Part, Put, PutKey, Remove, diff
 from pyovn.schemas import ic_sb, nb
 from tests.northd.differential import new_database
 
-SWITCH, PORT = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
+SWITCH = "00000000-0000-4000-8000-000000000001"
+PORT = "00000000-0000-4000-8000-000000000002"
 HELD = nb.LogicalSwitch(SWITCH, name="sw", other_config={"a": "1"}, ports=(PORT,))
 
 

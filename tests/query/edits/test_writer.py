@@ -136,7 +136,8 @@ class Distant:
     connected = True
 
     def __init__(self, store):
-        self._store, self._waiting = store, []
+        self._store = store
+        self._waiting = []
 
     def transact(self, operations):
         self._waiting.append((pending := Pending(), operations))
@@ -166,7 +167,8 @@ def round_trips_until_ready(writer, now):
 
 
 def test_many_refused_rows_delay_other_writes_by_few_round_trips(store):
-    writer, refused = writer_of(Distant(store)), list(map(binding_of_deleted_router, range(500)))
+    writer = writer_of(Distant(store))
+    refused = list(map(binding_of_deleted_router, range(500)))
     writer.send([*refused, meter("a")], 0.0)
     assert round_trips_until_ready(writer, 0.0) <= 4
     assert len(writer.left_out) == 500

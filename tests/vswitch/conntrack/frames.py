@@ -8,7 +8,8 @@ from pyovn.packet.checksum import checksum, pseudo_header
 from tests.vswitch.board import ethernet
 
 NETWORK = {4: 0x0A000000, 6: 0xFC00 << 112}
-ECHO, ECHO_REPLY = {4: 8, 6: 128}, {4: 0, 6: 129}
+ECHO = {4: 8, 6: 128}
+ECHO_REPLY = {4: 0, 6: 129}
 HEADER, ADDRESS = {4: 20, 6: 40}, {4: 4, 6: 16}
 """The size in bytes of an IP header and of an address, by IP version."""
 

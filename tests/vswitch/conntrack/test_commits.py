@@ -13,7 +13,10 @@ from tests.vswitch import board as boards
 from tests.vswitch.conntrack.frames import ECHO, icmp, tcp, udp
 from tests.vswitch.conntrack.test_errors import answer
 
-CLIENT, SERVER, VIP, OTHER_VIP = 1, 2, 8, 9
+CLIENT = 1
+SERVER = 2
+VIP = 8
+OTHER_VIP = 9
 TELL_STATE = "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15]"
 
 
@@ -50,7 +53,8 @@ COMMITS = {
 
 @pytest.mark.parametrize("rules", COMMITS.values(), ids=COMMITS)
 def test_new_connections_over_the_zone_limit_are_dropped_until_entries_are_freed(rules):
-    board, before = make(*rules), coverage.ALL["conntrack_zone_full"].count
+    board = make(*rules)
+    before = coverage.ALL["conntrack_zone_full"].count
     command(board, "dpctl/ct-set-limits", "zone=1,limit=10")
     assert [port for _, port in sources(board, datagrams(range(2000, 2030)))] == list(range(2000, 2010))
     # Add a flow to invalidate the caches, so that the next packet hits the limit without a cached entry.

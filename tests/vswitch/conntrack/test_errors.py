@@ -11,7 +11,10 @@ from pyovn.vswitch.conntrack.table import RELATED, REPLY
 from tests.vswitch.board import Board, make_board, parse_rule
 from tests.vswitch.conntrack.frames import ADDRESS, ECHO, ECHO_REPLY, HEADER, icmp, tcp, udp
 
-CLIENT, SERVER, OTHER, ROUTER = 1, 2, 3, 7
+CLIENT = 1
+SERVER = 2
+OTHER = 3
+ROUTER = 7
 UNREACHABLE = {4: (3, 1), 6: (1, 0)}
 TRANSLATIONS = {
     "none": ("nat", "nat"),
@@ -24,7 +27,8 @@ L3 = 14
 
 def translating(kind: str) -> Board:
     """A switch that applies one kind of NAT, and writes `ct_state` into each packet's Ethernet destination."""
-    board, report_state = make_board("p1", "p2"), "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15],output:2"
+    board = make_board("p1", "p2")
+    report_state = "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15],output:2"
     for family, nat in zip(("ip", "ipv6"), TRANSLATIONS[kind]):
         rules = (
             f"{family},ct_state=-trk actions=ct(table=1,zone=5,nat)", f"table=1,priority=1,{family} actions={report_state}",
@@ -43,9 +47,11 @@ def begin(family: int, protocol: str, client: int = CLIENT) -> bytes:
 
 def answer(family: int, out: bytes) -> bytes:
     """The server's reply to the frame `out`, as the server received it."""
-    flow, payload = parse_flow(out), out[L3 + HEADER[family] :]
+    flow = parse_flow(out)
+    payload = out[L3 + HEADER[family] :]
     size = ADDRESS[family]
-    client, server = out[L3 + HEADER[family] - size - 1], out[L3 + HEADER[family] - 1]
+    client = out[L3 + HEADER[family] - size - 1]
+    server = out[L3 + HEADER[family] - 1]
     ports = flow[slot.TP_DST], flow[slot.TP_SRC]
     if flow[slot.NW_PROTO] == 17:
         return udp(family, server, client, *ports)
@@ -61,7 +67,8 @@ def answer(family: int, out: bytes) -> bytes:
 @pytest.mark.parametrize("is_second", [False, True])
 def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
     """With `is_second`, another client has used the same port or ICMP identifier before, and may have the same address after NAT."""
-    board, header = translating(kind), HEADER[family]
+    board = translating(kind)
+    header = HEADER[family]
     if is_second:
         board.send("p1", begin(family, protocol, OTHER))
     sent = begin(family, protocol)

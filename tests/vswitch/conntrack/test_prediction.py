@@ -15,8 +15,10 @@ from pyovn.vswitch.conntrack.validation import Segment, new_segment, read_segmen
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, Stage, timeouts_of
 from tests.vswitch.conntrack.frames import ip
 
-PSH, NUMBERS = 8, 0xFFFFFFFF
-TIMESTAMPS, SYN_OPTIONS = b"\1\1\x08\x0a" + bytes(8), b"\1\3\3\2\1\1\4\2"
+PSH = 8
+NUMBERS = 0xFFFFFFFF
+TIMESTAMPS = b"\1\1\x08\x0a" + bytes(8)
+SYN_OPTIONS = b"\1\3\3\2\1\1\4\2"
 FLAGS = (ACK,) * 30 + (ACK | PSH,) * 10 + (FIN | ACK,) * 8
 POLICIES = {0: timeouts_of({"tcp_established": 200, "tcp_fin_wait": 900, "tcp_retransmit": 7})}
 ERRORS = (0,) * 40 + (1, -1, -500, 500, 70_000, -70_000, -300_000, 1 << 31)
@@ -25,7 +27,8 @@ ERRORS = (0,) * 40 + (1, -1, -500, 500, 70_000, -70_000, -300_000, 1 << 31)
 def conversation(random: Random) -> list[tuple[bool, bytes]]:
     """A handshake and further TCP segments, a few of them wrong or repeated, each with whether it is a reply."""
     numbers = [random.choice((random.getrandbits(32), NUMBERS - 3000, (1 << 31) - 3000, 0)) for _ in range(2)]
-    segments, windows = [], (random.choice((1000, 60000, 60000)),) * 12 + (0, 0, 1, 500, 65535)
+    segments = []
+    windows = (random.choice((1000, 60000, 60000)),) * 12 + (0, 0, 1, 500, 65535)
     usual = FLAGS + random.choice(((), (), (SYN,) * 9, (SYN, SYN | ACK, RST, FIN)))
     handshake = [(False, SYN), (True, SYN | ACK), (False, ACK)] * (random.random() < 0.9)
     for at, (is_reply, flags) in enumerate([*handshake, (False, ACK), *((random.random() < 0.5, random.choice(usual)) for _ in range(16))]):
@@ -48,7 +51,8 @@ def segment_of(data: bytes) -> Segment | None:
 
 def opened(seed: int, first: bytes) -> tuple[Conntrack, list[CtEntry]]:
     """A tracker with random settings, and the entries of one connection in one or two zones."""
-    random, segment = Random(seed), segment_of(first)
+    random = Random(seed)
+    segment = segment_of(first)
     assert segment is not None
     tracker = Conntrack(checks_sequence=random.random() < 0.3)
     keys = [Key(zone, 4, 6, 1, 2, 1000, 80) for zone in range(random.choice((1, 2)))]
@@ -70,13 +74,16 @@ def state_of(entries: list[CtEntry]) -> list[tuple[object, ...]]:
 
 @pytest.mark.parametrize("family", [4, 6])
 def test_tcp_header_prediction_leaves_the_same_state_as_full_tcp_tracking(family: int) -> None:
-    layout, predicted = tcp_layout(14, family == 4), Counter[int]()
+    layout = tcp_layout(14, family == 4)
+    predicted = Counter[int]()
     for seed in range(1000 * family, 1000 * family + 400):
         (_, first), *others = conversation(Random(seed))
-        (fast, fast_entries), (general, general_entries) = opened(seed, first), opened(seed, first)
+        fast, fast_entries = opened(seed, first)
+        general, general_entries = opened(seed, first)
         for now, (is_reply, data) in enumerate(others):
             fast.policies = general.policies = POLICIES if now > 5 and not seed % 5 else {}
-            frame, before = ip(family, 1, 2, 6, data) + bytes(seed % 3), fast_entries[0].state
+            frame = ip(family, 1, 2, 6, data) + bytes(seed % 3)
+            before = fast_entries[0].state
             is_predicted = advance_usual(fast, [(each, is_reply, 0) for each in fast_entries], layout, frame, float(now))
             predicted[before] += is_predicted
             advance(general, general_entries, is_reply, data, float(now))

@@ -17,8 +17,13 @@ from pyovn.vswitch.datapath.ebpf.program.stages import timeouts_of
 from tests.vswitch.board import address, icmp, ipv4, udp
 from tests.vswitch.conntrack import frames
 
-A, B, C = "10.0.0.1", "10.0.0.2", "192.0.2.9"
-FIN, SYN, RST, ACK = 1, 2, 4, 16
+A = "10.0.0.1"
+B = "10.0.0.2"
+C = "192.0.2.9"
+FIN = 1
+SYN = 2
+RST = 4
+ACK = 16
 BITS = {"new": NEW, "est": ESTABLISHED, "rel": RELATED, "rpl": REPLY, "inv": INVALID, "trk": TRACKED, "snat": SNAT, "dnat": DNAT}
 
 
@@ -37,9 +42,12 @@ def names(state: int) -> str:
     return " ".join(name for name, bit in BITS.items() if state & bit and name != "trk")
 
 
-OUT, BACK = udp(A, B, 1000, 53), udp(B, A, 53, 1000)
-TUNNEL, TUNNEL_BACK = ipv4(A, B, 47, bytes(12)), ipv4(B, A, 47, bytes(4))
-PING, PONG = icmp(A, B, 8), icmp(B, A, 0)
+OUT = udp(A, B, 1000, 53)
+BACK = udp(B, A, 53, 1000)
+TUNNEL = ipv4(A, B, 47, bytes(12))
+TUNNEL_BACK = ipv4(B, A, 47, bytes(4))
+PING = icmp(A, B, 8)
+PONG = icmp(B, A, 0)
 
 
 def segment(flags: int, size: int = 0) -> bytes:
@@ -219,7 +227,8 @@ def test_ct_force_commit_reverses_the_direction_of_a_connection() -> None:
 
 
 def test_a_packet_that_passes_a_zone_twice_is_tracked_once() -> None:
-    tracker, snat = Conntrack(), Nat("src", number(C))
+    tracker = Conntrack()
+    snat = Nat("src", number(C))
     pass_through(tracker, segment(SYN), snat)
     reset = Packet(frames.tcp(4, 1, 2, (1000, 80), RST, seq=2))
     for how in (Ct(5), Ct(5, True, nat=snat), Ct(5, nat=Nat(""))):
@@ -264,7 +273,8 @@ def test_idle_connections_expire() -> None:
 
 def test_expired_connections_are_removed_in_batches_over_several_ticks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(entry, "SWEPT_AT_ONCE", 4)
-    tracker, left = Conntrack(), []
+    tracker = Conntrack()
+    left = []
     for port in range(10):
         ct.track(tracker, Packet(udp(A, B, 1000 + port, 53)), Ct(port % 3, True), 0.0)
     while tracker.sweep_at <= 70.0:

@@ -13,8 +13,12 @@ from pyovn.vswitch.datapath.actions import Ct
 from pyovn.vswitch.datapath.ebpf.program.stages import Stage
 from tests.vswitch.conntrack.frames import tcp
 
-FIN, SYN, RST, ACK = 1, 2, 4, 16
-PORTS, BACK = (1000, 80), (80, 1000)
+FIN = 1
+SYN = 2
+RST = 4
+ACK = 16
+PORTS = (1000, 80)
+BACK = (80, 1000)
 ISN, THEIRS = 0xFFFFFFF0, 5000
 """The initial sequence numbers of client and server. The client's wraps around almost at once."""
 

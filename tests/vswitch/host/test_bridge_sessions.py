@@ -77,7 +77,8 @@ def test_passive_controller_socket_offers_the_openflow_versions_of_the_bridge(tm
     ],
 )
 def test_database_values_change_no_file_outside_the_run_directory(tmp_path, command):
-    host, other = Host(tmp_path / "a"), tmp_path / "other"
+    host = Host(tmp_path / "a")
+    other = tmp_path / "other"
     other.mkdir()
     (other / "x.mgmt").write_text("kept")
     try:
@@ -92,7 +93,8 @@ def test_database_values_change_no_file_outside_the_run_directory(tmp_path, comm
 
 
 def test_controller_socket_can_be_in_a_subdirectory_but_not_outside_the_run_directory(tmp_path):
-    host, other = Host(tmp_path / "a"), tmp_path / "other"
+    host = Host(tmp_path / "a")
+    other = tmp_path / "other"
     other.mkdir()
     try:
         host.boot()

@@ -19,7 +19,9 @@ class Socket:
     """A mock netlink socket. `send` fails with the errno in `error`, if set; `recv` returns or raises the items of `replies`."""
 
     def __init__(self, always_readable):
-        self.error, self.sent, self.replies = 0, [], []
+        self.error = 0
+        self.sent = []
+        self.replies = []
         self.fileno = always_readable.fileno
 
     def send(self, data):
@@ -60,7 +62,8 @@ def test_only_a_permanent_error_moves_a_megaflow_to_the_slow_path(kernel, error,
 def test_failed_kernel_flow_deletion_is_retried_until_it_succeeds(kernel):
     table = FlowTable(Families())
     (ufid,) = put(table).handle
-    kernel.error, kernel.sent = errno.ENOBUFS, []
+    kernel.error = errno.ENOBUFS
+    kernel.sent = []
     table.change((), [ufid])
     table.delete_again()
     kernel.error = 0

@@ -54,7 +54,8 @@ def test_busy_ports_get_equal_time_and_a_single_busy_port_gets_all_of_it():
 
         def shares():
             """Run the scheduler for 0.5 s, and return each port's share of that time. Each loop iteration also costs a little time."""
-            before, began = {name: port.rx_packets for name, port in ports.items()}, loop.now()
+            before = {name: port.rx_packets for name, port in ports.items()}
+            began = loop.now()
             while loop.now() < began + 0.5:
                 board.now += 0.00001
                 loop.run(lambda: True)
@@ -114,7 +115,8 @@ def test_backlog_of_slow_to_process_frames_is_drained_within_seconds(monkeypatch
     """A frame can take over 10 ms, such as an ARP packet that changes a MAC binding and so causes revalidation."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
-    port, count = board.switch.ofproto.ingress_ports["p1"].port, 20_000
+    port = board.switch.ofproto.ingress_ports["p1"].port
+    count = 20_000
     with closing(Loop()) as loop, closing(Intake(loop, board.switch, board.switch.take)) as intake, closing(Backlog(count)) as source:
         loop.clock = lambda: board.now + port.rx_packets * 0.015 + port.rx_dropped * drop_s
         arrived = loop.now()
@@ -149,7 +151,8 @@ class Host:
     """An `Intake` (the slow path's scheduler) whose upcalls are plain labels, each of which takes one millisecond to serve."""
 
     def __init__(self, stack):
-        self.board, self.served = make_board("p1"), []
+        self.board = make_board("p1")
+        self.served = []
         self.loop = stack.enter_context(closing(Loop()))
         self.loop.clock = lambda: self.board.now
         self.intake = stack.enter_context(closing(Intake(self.loop, self.board.switch, self.board.switch.take)))

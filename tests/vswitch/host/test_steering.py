@@ -16,7 +16,8 @@ from pyovn.vswitch.tunnel.encap import encode_geneve
 from tests.vswitch.board import udp
 from tests.waiting import eventually
 
-BFD, DATA = udp("169.254.1.0", "169.254.1.1", 49152, 3784), udp("10.0.0.1", "10.0.0.2", 3784, 53)
+BFD = udp("169.254.1.0", "169.254.1.1", 49152, 3784)
+DATA = udp("10.0.0.1", "10.0.0.2", 3784, 53)
 
 
 def test_link_protocols_get_their_own_packet_socket(own_namespace):

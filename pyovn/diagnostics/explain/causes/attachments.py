@@ -39,7 +39,8 @@ def _faulty(question: Question, switch: Datapath, option: str) -> Evidence | Non
 
 def cut_off(question: Question, leg: Leg) -> Evidence | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
-    port, address = question.receiver(leg), leg.seen_destination
+    port = question.receiver(leg)
+    address = leg.seen_destination
     if port is None or (wanted := parse_address(address)) is None:
         return None
     is_linked = all((row := peer_of(question, side)) and row.networks for side in sides_of(question, port.datapath))
@@ -58,7 +59,8 @@ def cut_off(question: Question, leg: Leg) -> Evidence | None:
 
 def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
     """The cause if a router port has no peer."""
-    network, peer = question.network, question.network.peer(port)
+    network = question.network
+    peer = question.network.peer(port)
     row = question.northbound.named(nb.LogicalRouterPort, port.name)
     if row is None or (peer is not None and network.peer(peer) is port):
         return None
@@ -128,7 +130,8 @@ def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if a packet enters a transit switch of ovn-ic from a router that has no gateway chassis there. The other zone may still
     have another way back.
     """
-    network, remote = question.network, leg.departed
+    network = question.network
+    remote = leg.departed
     if not leg.arrived or remote is None or remote.kind != "remote" or not question.needs_reply:
         return
     # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
@@ -153,7 +156,8 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     if _faulty(question, switch, SwitchPortOptions.network_name):
         return True
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
-    rows, taken = _router_ports(question, others), {str(own.ip) for _, own in question.routers(switch)}
+    rows = _router_ports(question, others)
+    taken = {str(own.ip) for _, own in question.routers(switch)}
     return not switch.is_router and 0 < len(rows) == len(others) and all(is_uplink(question, row, taken) for row in rows)
 
 
@@ -180,7 +184,8 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
-    record, ports = question.record(switch), _router_ports(question, question.network.ports(switch.uuid))
+    record = question.record(switch)
+    ports = _router_ports(question, question.network.ports(switch.uuid))
     cause = missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), record)
     segment = known_segment(question, ports)
     return replace(cause, remedy=(localnet_to(question, switch, segment),)) if segment else cause

@@ -67,7 +67,9 @@ def empty_template(question: Question, leg: Leg) -> Evidence | None:
 
 def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
     """The cause if one of these load balancers has a VIP for the packet's L4 port, but a template variable of the host is wrong."""
-    network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
+    network = question.network
+    traffic = question.traffic
+    chassis = question.network.chassis(step.host)
     attached = balancers_of(network, step.datapath.uuid)
     for row in rows:
         if row.uuid in attached and _protocol(row) == traffic.protocol:
@@ -80,9 +82,12 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
 
 def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]) -> Evidence | None:
     """The cause if a host lacks one of these variables, or if the one that stands for a VIP's address is no address of its router."""
-    network, address = question.network, destination_of(step)
-    values, own = network.template_variables(step.host, step.datapath.uuid)[0], vip.rpartition(":")[0].strip("[]").removeprefix("^")
-    decided, value = Row("Chassis_Template_Var", chassis, "variables"), values.get(own, address)
+    network = question.network
+    address = destination_of(step)
+    values = network.template_variables(step.host, step.datapath.uuid)[0]
+    own = vip.rpartition(":")[0].strip("[]").removeprefix("^")
+    decided = Row("Chassis_Template_Var", chassis, "variables")
+    value = values.get(own, address)
     for name in sorted(set(names) - values.keys()):
         remedy = _define(question, chassis, name, _as_asked(address) if name == own else Blank("IP"))
         return Evidence(f"{chassis} has no template variable {name}", decided, (remedy,))
@@ -138,7 +143,8 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
     if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
         # Do not blame the load balancer: the packet was dropped before the load balancing stage.
         return
-    traffic, address = question.traffic, question.goal.addresses[0]
+    traffic = question.traffic
+    address = question.goal.addresses[0]
     rows = [row for row in question.northbound.where(nb.LoadBalancer) if _vips(question, row)]
     is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
     back = routed_back(leg.stray) if rows and is_outside and leg.stray else RoutedBack([], [])
@@ -158,7 +164,8 @@ def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
     """Whether a packet is dropped on its way to a router that has its VIP. If the `cause` is that a switch lacks the load balancer, the
     VIP must be in a subnet of that router, and not of the sender's own.
     """
-    network, visited = question.network, {step.datapath.uuid for step in leg.tables}
+    network = question.network
+    visited = {step.datapath.uuid for step in leg.tables}
     routers = [each for each in translating(network, leg.destination) if network.datapath(each).is_router]
     if not leg.resolved or leg.departed or not routers or not visited.isdisjoint(routers):
         return False
@@ -176,7 +183,9 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     """The faults of the load balancers without any VIP that are on a request's path, or on a router of its destination's subnet. The
     backends are known if several others have the same ones for that L4 port, as the NodePorts of different nodes do.
     """
-    network, goal, traffic = question.network, question.goal, question.traffic
+    network = question.network
+    goal = question.goal
+    traffic = question.traffic
     if not question.is_for_bare_address or not traffic.port or question.there is None:
         return
     rows = [row for row in question.northbound.where(nb.LoadBalancer) if _protocol(row) == traffic.protocol]
@@ -200,10 +209,8 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     for row in empty:
         if any(row.uuid in balancers_of(network, each) for each in near):
             name = question.balancer_name(row)
-            decided, remedy = (
-                Row("Load_Balancer", name, "vips", row.uuid),
-                nbctl("lb-add", name, Guess(vip, "VIP", "it is the address that was asked about"), backends),
-            )
+            decided = Row("Load_Balancer", name, "vips", row.uuid)
+            remedy = nbctl("lb-add", name, Guess(vip, "VIP", "it is the address that was asked about"), backends)
             yield Evidence(f"{balancer_title(question, row)} has no VIP", decided, (remedy,))
 
 
@@ -220,7 +227,8 @@ def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Evidence]:
     """The cause if these load balancers have the address only for other traffic."""
-    traffic, address = question.traffic, question.goal.addresses[0]
+    traffic = question.traffic
+    address = question.goal.addresses[0]
     row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
     name = question.balancer_name(row)
     decided = Row("Load_Balancer", name, "vips", row.uuid)
@@ -250,7 +258,9 @@ def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None
 
     That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
     """
-    network, switch, address = question.network, question.network.datapath(leg.port.datapath), question.goal.addresses[0]
+    network = question.network
+    switch = question.network.datapath(leg.port.datapath)
+    address = question.goal.addresses[0]
     addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
     backends = [port.datapath for each in addresses if each for port in owners(network, each)]
     sides = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
@@ -292,8 +302,10 @@ def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> boo
 
 def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
-    name, home = question.balancer_name(row), _home(question, leg, row)
-    fact, decided = f"{leg.destination} is {balancer_title(question, row)}", Row("Load_Balancer", name, "vips", row.uuid)
+    name = question.balancer_name(row)
+    home = _home(question, leg, row)
+    fact = f"{leg.destination} is {balancer_title(question, row)}"
+    decided = Row("Load_Balancer", name, "vips", row.uuid)
     if home is None:
         return Evidence(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", Blank("ROUTER"), name),))
     unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
@@ -309,7 +321,8 @@ def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
 
 def is_mistranslated(question: Question) -> bool:
     """Whether NAT has given the reply a source address that the request never had as its destination."""
-    there, back = question.there, question.back
+    there = question.there
+    back = question.back
     return there is not None and back is not None and back.resolved and back.seen_source not in map(destination_of, there.tables)
 
 
@@ -317,7 +330,8 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
     """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
     if back.is_understood or question.there is None:
         return
-    row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
+    row = used(question, question.there)
+    switch = question.network.datapath(question.there.port.datapath)
     fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
     cause = None
     if row is not None and not is_mistranslated(question):
@@ -333,13 +347,15 @@ def hairpin(question: Question, there: Leg) -> Evidence:
     """The cause for a packet that a router has sent back to its sender with the sender's own source address. Only a load balancer on a
     logical switch rewrites the source of such packets.
     """
-    row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
+    row = used(question, there)
+    fact = f"it returns to its sender with the sender's own address {there.seen_source}"
     return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
 
 
 def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     """The command that makes the load balancer serve the protocol and port that the user asked about."""
-    address, traffic = question.goal.addresses[0], question.traffic
+    address = question.goal.addresses[0]
+    traffic = question.traffic
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     known = next(iter(_vips(question, row).values())).split(",")
     same_port = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
@@ -347,6 +363,7 @@ def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     need = Listen(row, address, traffic.protocol, traffic.port)
     if traffic.protocol == _protocol(row):
         return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)
-    name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg, row)
+    name = f"{question.balancer_name(row)}-{traffic.protocol}"
+    home = _home(question, leg, row)
     attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else Blank("ROUTER"), name
     return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach, need=need)

@@ -33,7 +33,9 @@ def _is_gone(question: Question, name: str) -> bool:
 
 def deleted_receiver(question: Question) -> Iterator[Evidence]:
     """The cause if no port has the destination of a request, but a floating IP or a stated VM shows which port had it."""
-    network, there, goal = question.network, question.there, question.goal
+    network = question.network
+    there = question.there
+    goal = question.goal
     if not question.is_for_bare_address or (there and there.arrived):
         return
     for rule in question.northbound.where(nb.NAT, "external_ip", goal.addresses[0]):

@@ -19,10 +19,12 @@ def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
     """The fault if no row has the destination, and the routers of its subnet have exactly one floating IP that cannot work there: it is
     in none of its router's subnets, or is the address of another router.
     """
-    goal, northbound = question.goal, question.northbound
+    goal = question.goal
+    northbound = question.northbound
     if not question.is_for_bare_address or is_inside_address(question.network, goal) or (question.there and question.there.arrived):
         return
-    address, found = goal.addresses[0], list[nb.NAT]()
+    address = goal.addresses[0]
+    found = list[nb.NAT]()
     ports = northbound.where(nb.LogicalRouterPort)
     for port in (port for port in ports if covers(port, address)):
         router = router_of(question, port) if is_meant_as_uplink(question, port) else None

@@ -95,7 +95,8 @@ def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | Non
 
 def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
     """The cause if a VM sends to a gateway port on another host. The fix moves the gateway only if all VMs of its switch share a host."""
-    network, side = question.network, question.network.peer(port)
+    network = question.network
+    side = question.network.peer(port)
     column = Row("Logical_Router_Port", port.name, "gateway_chassis")
     fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
     bound = {vm.chassis for vm in network.ports(side.datapath, "") if vm.chassis} if side else set()
@@ -194,7 +195,8 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for tunnel keys that VXLAN cannot carry."""
     network = question.network
     for before, after in _around_tunnels(question, leg):
-        datapath, port = network.southbound.row(sb.DatapathBinding, after.datapath.uuid), network.port_at(after.packet[OUTPORT])
+        datapath = network.southbound.row(sb.DatapathBinding, after.datapath.uuid)
+        port = network.port_at(after.packet[OUTPORT])
         if datapath is None or port is None or not is_vxlan(network, before.host, after.host):
             continue
         binding = network.southbound.one(sb.PortBinding, "logical_port", PortOptions.chassis_redirect_port(port.options) or port.name)
@@ -222,7 +224,8 @@ def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 
 def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Evidence]:
-    localnets, host = question.network.localnets(switch), host_at(question.network, number)
+    localnets = question.network.localnets(switch)
+    host = host_at(question.network, number)
     if host is not None and not any(_has_bridge(question, number, port) for port in localnets):
         networks = {PortOptions.network_name(port.options): port.name for port in localnets}
         ports = (port for ports in physical_ports(question.network).values() for port in ports)
@@ -266,7 +269,8 @@ def _is_here(question: Question, host: int) -> bool:
     """Whether `pyovn why` is running on `host`. That is assumed if an endpoint that is bound to `host` has an interface on this
     machine.
     """
-    plugged, ports = {InterfaceIds.iface_id(row.external_ids) for row in question.interfaces}, (question.start.port, question.goal.port)
+    plugged = {InterfaceIds.iface_id(row.external_ids) for row in question.interfaces}
+    ports = (question.start.port, question.goal.port)
     return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
 
 
@@ -282,7 +286,8 @@ def own_tunnel(question: Question, near: int, far: int) -> vswitch.Interface | N
 def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
     """Causes for a tunnel that is missing or down."""
     network = question.network
-    first, second = host_at(network, near), host_at(network, far)
+    first = host_at(network, near)
+    second = host_at(network, far)
     if first is None or second is None:
         return
     for kind in obstacles(first, second):
@@ -301,7 +306,8 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
 
 def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> Iterator[Evidence]:
     """The evidence if the hosts report that BFD is down between them, or if the switch of this machine shows that."""
-    network, own = question.network, filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
+    network = question.network
+    own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
     fate = tunnel_fate(network, first.name, second.name)
     is_new = fate is not None and is_starting(network, first.name, second.name)
     if not is_new and any(row.bfd_status.get("state") == "down" for row in own):

@@ -45,13 +45,15 @@ def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evide
     traffic = question.traffic
     outer = with_port(leg.destination, traffic.port)
     if row := used(question, leg):
-        name, listed = question.balancer_name(row), row.vips.get(outer, "").split(",")
+        name = question.balancer_name(row)
+        listed = row.vips.get(outer, "").split(",")
         direct = ",".join(backends if each == vip else each for each in listed)
         remedy = (nbctl("--may-exist", "lb-add", name, outer, direct),) if vip in listed else ()
         return Evidence(f"{balancer_title(question, row)} forwards it", Row("Load_Balancer", name, "vips", row.uuid), remedy)
     for table in leg.tables:
         if table.stage == Stage.LR_IN_DNAT and (rule := question.of_router(table, nb.NAT, "nat")):
-            name, router = f"{leg.destination}-{traffic.protocol}-{traffic.port}", question.record(table.datapath)
+            name = f"{leg.destination}-{traffic.protocol}-{traffic.port}"
+            router = question.record(table.datapath)
             command = nbctl("lb-add", name, outer, backends, traffic.protocol, "--", "lr-lb-add", router, name)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_ip", rule.uuid)
             return Evidence(f"the {rule.type} rule for {rule.external_ip} translates it", decided, (command,))

@@ -38,7 +38,8 @@ def blaming_nat(question: Question, back: Leg, cause: Evidence) -> Evidence:
 
 def wrong_source(question: Question) -> Iterator[Evidence]:
     """The fault if a request has arrived over a physical network with a source address to which its reply finds no way."""
-    there, back = question.there, question.back
+    there = question.there
+    back = question.back
     if there and back and not back.arrived and (uplink := _uplink(question, there)):
         yield from filter(None, [_by_source(question, there, uplink)])
 

@@ -40,7 +40,8 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
         ipv6 = "get_nd(" in step.actions
         port = question.network.port_at(step.packet[OUTPORT]) if ipv6 or "get_arp(" in step.actions else None
         if port is not None:
-            ip, mac = step.next_hop(ipv6=ipv6), following.packet[slot.ETH_DST]
+            ip = step.next_hop(ipv6=ipv6)
+            mac = following.packet[slot.ETH_DST]
             if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
                 yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
 
@@ -62,7 +63,8 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
     network = question.network
     for binding in used_bindings(question, leg) if leg.arrived else ():
         port, address, _ = binding
-        side, static = network.peer(port), question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)
+        side = network.peer(port)
+        static = question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)
         if side is None or not network.localnets(side.datapath):
             continue
         macs = stated = _stated_macs(question, leg, side.datapath, binding)
@@ -76,7 +78,8 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 def _stated_macs(question: Question, leg: Leg, switch: str, binding: UsedBinding) -> set[int]:
     """The MAC addresses that the user has stated for a next hop. One that a complete segment lacks can only stand for a stated router."""
-    network, hop = question.network, binding.address
+    network = question.network
+    hop = binding.address
     interfaces = [own for router in stated_routers(network, switch) for own in router.interfaces]
     is_absent = any(absent_from_segment(network, port).has(hop.ip) for port in network.localnets(switch))
     is_alias = is_absent and not (hop.ip in own_addresses(network, switch) or translating(network, str(hop)) or owners(network, str(hop)))
@@ -101,12 +104,14 @@ def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: b
     fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
     for row in question.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
         if _has(row, address):
-            decided, remedy = Row("Static_MAC_Binding", row.ip, "mac"), nbctl("static-mac-binding-del", port.name, row.ip)
+            decided = Row("Static_MAC_Binding", row.ip, "mac")
+            remedy = nbctl("static-mac-binding-del", port.name, row.ip)
             if is_stated:
                 remedy = nbctl("--may-exist", "static-mac-binding-add", port.name, row.ip, format_mac(right))
             return Evidence(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
     learned = next(row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address))
-    decided, remedy = Row("MAC_Binding", learned.ip, "mac", learned.uuid), command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
+    decided = Row("MAC_Binding", learned.ip, "mac", learned.uuid)
+    remedy = command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
     return Evidence(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
 
 

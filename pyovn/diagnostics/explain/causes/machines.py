@@ -137,12 +137,15 @@ def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
 
 def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
     """The cause if none of the hosts that a port requests is registered."""
-    wanted, hosts = REQUESTED(row.options), all_hosts(question.network)
+    wanted = REQUESTED(row.options)
+    hosts = all_hosts(question.network)
     others = question.northbound.where(nb.LogicalSwitchPort, columns="options")
     if fault := changed_hostname(wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))):
         return replace(fault, sentence=f"{fault.sentence}, including {called(port)}")
-    column, fix = Row(ports.TABLE, row.name, "options", row.uuid), nbctl("remove", ports.TABLE, row.name, "options", REQUESTED)
-    subject, was_up = f"{called(port)} may only be on host", is_stranded(question.network, port)
+    column = Row(ports.TABLE, row.name, "options", row.uuid)
+    fix = nbctl("remove", ports.TABLE, row.name, "options", REQUESTED)
+    subject = f"{called(port)} may only be on host"
+    was_up = is_stranded(question.network, port)
     return replace(
         unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), fate=lost_if(needs_tunnel(question))
     )
@@ -192,7 +195,8 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
 
 def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Evidence]:
     """The cause if a container has a VLAN tag, but its parent's host has not claimed it."""
-    host, subject = host_at(question.network, question.network.host_of(parent)), ports.Port(row.name, row.options, row.uuid)
+    host = host_at(question.network, question.network.host_of(parent))
+    subject = ports.Port(row.name, row.options, row.uuid)
     if host and (fault := ports.requested_elsewhere(subject, host, all_hosts(question.network), parent.name)):
         # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still passes.
         is_far = any(end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal))

@@ -40,7 +40,8 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def no_router(question: Question, leg: Leg) -> Evidence:
     """The cause for a sender whose subnet has no router, or that has no route."""
-    network, destination = question.network, parse_address(leg.destination)
+    network = question.network
+    destination = parse_address(leg.destination)
     if leg.port.kind == "localnet" and (routers := routers_near(network, leg.port.datapath, address_of(leg.source))):
         return Evidence(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
@@ -59,7 +60,8 @@ def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidenc
     if classless := routing_tables(row.options)[0]:
         routes = ", ".join(map(",".join, [*classless, ("0.0.0.0/0", router)]))
         settings.append("options:classless_static_route=" + atom(f"{{{routes}}}"))
-    decided, remedy = Row("DHCP_Options", row.cidr, "options", row.uuid), nbctl("set", "DHCP_Options", row.uuid, *settings)
+    decided = Row("DHCP_Options", row.cidr, "options", row.uuid)
+    remedy = nbctl("set", "DHCP_Options", row.uuid, *settings)
     return Evidence(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
 
 
@@ -81,7 +83,8 @@ def unanswered(question: Question, leg: Leg) -> Evidence:
 
 def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
     """The cause if a VM's stated routes lead to an address that the only router of its subnet does not have."""
-    switch, guest = question.network.datapath(leg.port.datapath), question.network.guests.get(leg.port.name)
+    switch = question.network.datapath(leg.port.datapath)
+    guest = question.network.guests.get(leg.port.name)
     if guest is None or leg.next_hop not in [route.via for route in guest.routes]:
         return None
     routers = [(port, own) for port, own in question.routers(switch) if ip_address(leg.next_hop) in own.network]
@@ -97,7 +100,8 @@ def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
 
 def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     """The cause for an address that the sender expects on its own switch, but that is not there."""
-    switch, port = question.network.datapath(leg.port.datapath), (question.start if leg is question.back else question.goal).port
+    switch = question.network.datapath(leg.port.datapath)
+    port = (question.start if leg is question.back else question.goal).port
     is_elsewhere = port is not None and port.datapath != switch.uuid and address in ips_of(port)
     needs_router = not question.routers(switch) and ip_address(address) not in subnet_of(leg.source)
     if needs_router and (is_elsewhere or (not leg.port.kind and sides_of(question, switch.uuid))):
@@ -119,7 +123,8 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
 
 def no_such_address(question: Question, switch: Datapath, address: str) -> Evidence:
     """The cause for an address that no port has. It is uncertain if some port has only a MAC address in the databases."""
-    ports, ends = question.network.ports(switch.uuid), (question.start.port, question.goal.port)
+    ports = question.network.ports(switch.uuid)
+    ends = (question.start.port, question.goal.port)
     decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
@@ -140,7 +145,8 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
 
 def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
     """The cause if a request leaves for a neighbor on a segment whose machines the user has all listed, and is for none of them."""
-    network, address = question.network, leg.seen_destination
+    network = question.network
+    address = leg.seen_destination
     if question.goal.port or address != leg.destination or is_inside_address(network, question.goal):
         return None
     if not unused_neighbors(network, port).has(address_of(address).ip):
@@ -157,7 +163,8 @@ def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:
 
 def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:
     """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer ARP for it."""
-    ports, wanted = question.network.ports(switch.uuid), parse_address(address)
+    ports = question.network.ports(switch.uuid)
+    wanted = parse_address(address)
     if wanted is None or any(address in ips_of(port) for port in ports):
         return None
     allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
@@ -182,7 +189,8 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a destination MAC address that no port of the switch has."""
-    name, mac = called(last.datapath), format_mac(last.packet[slot.ETH_DST])
+    name = called(last.datapath)
+    mac = format_mac(last.packet[slot.ETH_DST])
     for side in question.network.ports(last.datapath.uuid):
         peer = question.network.peer(side)
         if peer is not None and mac_in(side.addresses) == last.packet[slot.ETH_DST] != UNKNOWN_MAC:

@@ -50,7 +50,8 @@ def unknown_outside(question: Question) -> Iterator[Evidence]:
     """The cause for a packet from the internet to a private address."""
     if question.start.port is not None:
         return
-    port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
+    port = question.goal.port
+    address = next(iter(question.goal.family(ipv6=question.ipv6)), "")
     if not is_private(address) or not question.is_from_internet or (question.there and question.there.next_hop == address):
         return
     if port is None or address not in ips_of(port):
@@ -69,7 +70,9 @@ def unknown_outside(question: Question) -> Iterator[Evidence]:
 
 def unknown_entry(question: Question) -> Iterator[Evidence]:
     """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
-    network, start, goal = question.network, question.start, question.goal
+    network = question.network
+    start = question.start
+    goal = question.goal
     if start.port is not None or stated_ports(network, start) or (question.back and question.back.arrived):
         return
     address = None if question.is_from_other_zone else parse_address(start.key)
@@ -97,7 +100,8 @@ def unknown_entry(question: Question) -> Iterator[Evidence]:
 
 def _is_unclaimed_neighbor(question: Question) -> bool:
     """Whether a sender outside gets no ARP reply for a destination on the physical network, and no row has that address."""
-    there, goal = question.there, question.goal
+    there = question.there
+    goal = question.goal
     is_unanswered = there is not None and not there.resolved and there.next_hop == there.destination
     return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
 
@@ -121,7 +125,8 @@ def _forwarding_vips(question: Question, address: str) -> list[str]:
     """The external load balancer VIPs that forward to `address` on the L4 port that the user asked about, but listen on a different L4
     port.
     """
-    network, port = question.network, question.traffic.port
+    network = question.network
+    port = question.traffic.port
     subnets = [str(own.network) for _, own in question.routers(network.datapath(question.entry.datapath))] if question.entry else []
     backend = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
     rows = (row for row in question.northbound.where(nb.LoadBalancer) if (row.protocol or "tcp") == question.traffic.protocol)
@@ -136,10 +141,8 @@ def _published(question: Question, port: LogicalPort, router: str, outside: str,
     need = Publish(router, port, inside, outside, traffic.protocol, traffic.port)
     if not traffic.port:
         return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside, need=need)
-    name, ends = (
-        f"{question.goal.name}-{traffic.protocol}-{traffic.port}",
-        ("[" + ip + "]" if ":" in ip else ip for ip in (outside, inside)),
-    )
+    name = f"{question.goal.name}-{traffic.protocol}-{traffic.port}"
+    ends = ("[" + ip + "]" if ":" in ip else ip for ip in (outside, inside))
     return nbctl("lb-add", name, *(ip + f":{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name, need=need)
 
 
@@ -162,7 +165,9 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
 
 def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a NAT rule on a router without a gateway chassis."""
-    network, address, wanted = question.network, leg.destination, address_of(leg.destination)
+    network = question.network
+    address = leg.destination
+    wanted = address_of(leg.destination)
     is_unapplied = leg.seen_destination == address and not leg.is_refused and question.goal.port is None
     for router in external_addresses(network).get(address, ()) if is_unapplied or leg.port.kind in PHYSICAL else ():
         near = [port for port in network.ports(router) if any(own.covers(wanted) for own in addresses_in(port.addresses))]
@@ -200,7 +205,8 @@ def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
     source = question.back.seen_source if question.back and there.seen_destination == there.destination else ""
     for row in question.northbound.where(nb.LoadBalancer) if source else ():
         if LoadBalancerOptions.use_stateless_nat(row.options) and source in map(without_port, row.vips):
-            name, remedy = question.balancer_name(row), nbctl("remove", "Load_Balancer", row.uuid, "options", "use_stateless_nat")
+            name = question.balancer_name(row)
+            remedy = nbctl("remove", "Load_Balancer", row.uuid, "options", "use_stateless_nat")
             fact += f": load balancer {name} has use_stateless_nat, so it translates every reply of its backends"
             return Evidence(fact, Row("Load_Balancer", name, "options", row.uuid), (remedy,))
     return Evidence(fact)
@@ -208,7 +214,8 @@ def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
 
 def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
     """The cause if a router has dropped a request for an address that only its snat rules have."""
-    router, address = last.datapath, leg.seen_destination
+    router = last.datapath
+    address = leg.seen_destination
     if leg is not question.there or not router.is_router:
         return None
     rules = [rule for rule in nat_rules(question, router) if rule.external_ip == address]
@@ -238,7 +245,8 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet | Step) -> Iterator[tuple[Datapath, list[Box]]]:
     """The routers whose SNAT rules no host applies, each with the packets from `source` that therefore leave untranslated."""
-    switch, boxes = arrival.datapath.uuid, equal(arrival.source, source, arrival.boxes)[0]
+    switch = arrival.datapath.uuid
+    boxes = equal(arrival.source, source, arrival.boxes)[0]
     if not boxes or network.kind_at(arrival.fields[OUTPORT]) not in PHYSICAL or knows_all_routes(network, switch):
         return
     for port in {port for port, own in network.routers(switch) if own.mac == arrival.fields[slot.ETH_SRC]}:
@@ -253,7 +261,8 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
         return
-    source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
+    source = leg.seen_source
+    routers = question.routers(question.network.datapath(leg.departed.datapath))
     is_near = any(ip_address(each) in address.network for each in (source, leg.seen_destination) for _, address in routers)
     if not is_private(source) or not routers or is_near or leg.is_understood or translates(question.network, leg.departed.datapath):
         return

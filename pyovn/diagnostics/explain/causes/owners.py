@@ -31,7 +31,8 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its own sentence.
         sentence = fix.sentence if fix.sentence and not found.reached else found.sentence
-        found, remedy = replace(found, sentence=sentence, owner=(owner,), advice=advice), fix.commands
+        found = replace(found, sentence=sentence, owner=(owner,), advice=advice)
+        remedy = fix.commands
     elif cloud is not None and subject:
         found = replace(found, owner=(f"{subject}, in {cloud.title}",))
     ports = [end.port.name for end in (question.start, question.goal) if end.port]

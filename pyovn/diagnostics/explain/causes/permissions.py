@@ -72,11 +72,14 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     Identical flows of several logical switches share one Logical_Flow row, so its stage hint may name another switch's ACL. The ACL
     that is attached to this switch is preferred.
     """
-    northbound, switch = question.northbound, table.datapath
+    northbound = question.northbound
+    switch = table.datapath
     if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
-    row, direction = northbound.hinted(nb.ACL, table.hint), "from-lport" if table.is_ingress else "to-lport"
-    alike, priority = [], table.priority - PRIORITY_OFFSET
+    row = northbound.hinted(nb.ACL, table.hint)
+    direction = "from-lport" if table.is_ingress else "to-lport"
+    alike = []
+    priority = table.priority - PRIORITY_OFFSET
     if row is not None:
         for each in northbound.where(nb.ACL, "match", row.match):
             if (each.priority, each.direction, each.action, each.tier) == (row.priority, row.direction, row.action, row.tier):
@@ -126,10 +129,8 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
     if acl is None or row is None:
         return _by_default(question, leg, last)
-    fact, decided = (
-        acl.with_match(f"{subject} it{_when(question, leg)}"),
-        Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid),
-    )
+    fact = acl.with_match(f"{subject} it{_when(question, leg)}")
+    decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     return Evidence(fact, decided, (_allow(question, leg, last, acl),))
 
 
@@ -161,7 +162,9 @@ def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Eviden
 
 def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
     """The cause if a localnet port has dropped a packet as invalid. That port uses conntrack only on a switch with a load balancer."""
-    port, switch, northbound = _port_at(question, leg, last), last.datapath, question.northbound
+    port = _port_at(question, leg, last)
+    switch = last.datapath
+    northbound = question.northbound
     if port.kind != "localnet":
         return None
     rows = northbound.where(nb.LogicalSwitch, "_uuid", switch.northbound, columns="load_balancer")
@@ -216,7 +219,8 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
     """An allowing ACL that would take precedence if its match could be parsed."""
-    network, (direction, pipeline) = question.network, ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
+    network = question.network
+    direction, pipeline = ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
     if table.stage not in ACL_EVAL:
         return None
     flows = tables_in(network).table((table.datapath.uuid, (pipeline, table.number)))
@@ -240,7 +244,8 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on router ports, which
     # have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the first stateful ACL would let replies
     # bypass all other ACLs.
-    port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
+    port = _port_at(question, leg, last)
+    is_reply = leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
     # But a stateless rule for the replies of the whole internet would be worse, and without a test, nothing adds a rule for the replies.
     is_tracked |= port.kind in MACHINES and (is_on_internet(question.network, question.goal) or not question.tests_fix)
@@ -250,14 +255,16 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
     traffic = match_for(question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
-    match, verdict = f"{side} == {quote(port.name)} && {traffic}", "allow-related" if is_tracked and traffic != "arp" else "allow"
+    match = f"{side} == {quote(port.name)} && {traffic}"
+    verdict = "allow-related" if is_tracked and traffic != "arp" else "allow"
     words = acl_above(question, last.datapath, held, is_turned=is_turned)
     return nbctl_rule(*words, match=match, verdict=verdict, ipv6=question.ipv6, need=_need(question, leg, last, acl))
 
 
 def acl_above(question: Question, switch: Datapath, held: HeldAcl, *, is_turned: bool = False) -> tuple[object, ...]:
     """The arguments that add an ACL just above another, up to the match. With `is_turned`, it has the opposite direction."""
-    acl, holder = held.row, question.record(switch) if held.kind == "switch" else held.holder
+    acl = held.row
+    holder = question.record(switch) if held.kind == "switch" else held.holder
     is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup))
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
     options += [f"--tier={acl.tier}"] if acl.tier else []
@@ -276,7 +283,8 @@ def _need(question: Question, leg: Leg, last: TraceStep, acl: nb.ACL) -> Allow |
     """The need to allow a dropped packet, unless it is ARP or ND."""
     if not leg.resolved:
         return None
-    packet, is_reply = last.packet, leg is question.back
+    packet = last.packet
+    is_reply = leg is question.back
     source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if question.ipv6 else (slot.NW_SRC, slot.NW_DST)
     ports = question.network.port_at(packet[INPORT]), question.network.port_at(packet[OUTPORT])
     addresses = _in_rule(question, packet[source]), _in_rule(question, packet[destination])
@@ -297,7 +305,8 @@ def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], 
     """
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
-    ipv6, protocol = packet[slot.ETH_TYPE] == ETH_IPV6, packet[slot.NW_PROTO]
+    ipv6 = packet[slot.ETH_TYPE] == ETH_IPV6
+    protocol = packet[slot.NW_PROTO]
     source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
     slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
     addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides)
@@ -318,7 +327,8 @@ def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], 
 
 def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop by port security, which also drops the packets of disabled ports."""
-    sends, port = last.is_ingress, _port_at(question, leg, last)
+    sends = last.is_ingress
+    port = _port_at(question, leg, last)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     if row is not None and row.enabled is False:
         return next(disabled(question, port, row))
@@ -327,7 +337,8 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         peer = peer_of(question, row)
         if cause := disabled_router(question, peer) if peer else dangling(question, row):
             return cause
-    packet, ipv6 = last.packet, last.packet[slot.ETH_TYPE] == ETH_IPV6
+    packet = last.packet
+    ipv6 = last.packet[slot.ETH_TYPE] == ETH_IPV6
     mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
     at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
     used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
@@ -339,7 +350,9 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if port security does not let a VM answer ARP for an additional address."""
-    port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
+    port = question.goal.port
+    address = parse_address(leg.seen_destination)
+    last = leg.tables[-1] if leg.tables else None
     if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
         return
     listed = allowed_by(port.security)

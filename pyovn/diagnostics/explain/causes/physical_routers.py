@@ -34,7 +34,8 @@ from pyovn.schemas import nb
 
 def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The causes for a packet that leaves for a physical network, where no stated router takes it."""
-    network, port = question.network, leg.departed
+    network = question.network
+    port = leg.departed
     if not network.outside.router or not leg.arrived or port is None or port.kind != "localnet":
         return
     resolving = [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE]
@@ -52,7 +53,8 @@ def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if a VM's gateway is taken to be a physical router, although its switch has a link to a router port that is gone or has
     no address.
     """
-    network, port = question.network, leg.departed
+    network = question.network
+    port = leg.departed
     if not leg.arrived or port is None or port.kind != "localnet" or port.datapath != leg.port.datapath or leg.port.kind:
         return
     stated = [own.address.partition("/")[0] for router in stated_routers(network, port.datapath) for own in router.interfaces]
@@ -79,8 +81,10 @@ def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[E
 
 def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Iterator[Evidence]:
     """The cause if only the default route of the physical routers leads to the private destination of a request."""
-    network, address = question.network, leg.seen_destination
-    missing, first = missing_place(network, address), stated_routers(network, port.datapath)[0]
+    network = question.network
+    address = leg.seen_destination
+    missing = missing_place(network, address)
+    first = stated_routers(network, port.datapath)[0]
     if leg is question.there and question.goal.port is None and missing and is_private(address):
         router, route = next(best_routes(network, first, address_of(address)))
         if route is None or not route.prefix.mask:
@@ -90,7 +94,8 @@ def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Ite
 
 def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Iterator[Evidence]:
     """The cause if the next hop of a route is no stated router or machine, and has not answered ARP either."""
-    network, address = question.network, address_of(hop)
+    network = question.network
+    address = address_of(hop)
     ports = (each.name for each, _ in network.routers(port.datapath))
     if hop in stated_machines(network) or any((address.ip, address.ipv6) in network.mac_bindings(name) for name in ports):
         return

@@ -49,10 +49,12 @@ def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterS
 
 def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> str:
     """The command that changes a route's next hop, or removes the route if another one applies."""
-    router, destination = last.datapath, destination_of(last)
+    router = last.datapath
+    destination = destination_of(last)
     if network_of(question, destination, router) or any(each != route for each in routes_for(question, last)):
         return route_removal(question, router, route)
-    options, hop = route_options(route.route_table, route.policy), next_hop(question, leg, router)
+    options = route_options(route.route_table, route.policy)
+    hop = next_hop(question, leg, router)
     named = question.northbound.named(nb.LogicalRouterPort, route.output_port) if route.output_port else None
     is_hop_wrong = hop == route.nexthop and (named is None or covers(named, hop))
     words = "lr-route-add", question.record(router), route.ip_prefix, Blank("NEXTHOP") if is_hop_wrong else hop
@@ -90,7 +92,8 @@ def route_table(question: Question, table: TraceStep) -> str:
 
 def routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStaticRoute]:
     """The static routes for a packet's destination, the longest prefix first."""
-    table, destination = route_table(question, last), destination_of(last)
+    table = route_table(question, last)
+    destination = destination_of(last)
     rows = [row for row in static_routes(question, last.datapath) if (row.route_table or "") == table]
     fitting = [route for route in rows if route.policy != "src-ip" and is_within(destination, route.ip_prefix)]
     return sorted(fitting, key=lambda route: -ip_network(route.ip_prefix, strict=False).prefixlen)
@@ -98,7 +101,8 @@ def routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStat
 
 def source_routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStaticRoute]:
     """The static routes for a packet's source address."""
-    source, table = text_of(last.packet[slot.IPV6_SRC if question.ipv6 else slot.NW_SRC], ipv6=question.ipv6), route_table(question, last)
+    source = text_of(last.packet[slot.IPV6_SRC if question.ipv6 else slot.NW_SRC], ipv6=question.ipv6)
+    table = route_table(question, last)
     rows = [row for row in static_routes(question, last.datapath) if row.route_table in ("", table)]
     return [route for route in rows if route.policy == "src-ip" and is_within(source, route.ip_prefix)]
 
@@ -115,7 +119,9 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
 
 def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor. Otherwise the placeholder NEXTHOP."""
-    network, receiver, beside = question.network, question.receiver(leg), list(_neighbors(question, router))
+    network = question.network
+    receiver = question.receiver(leg)
+    beside = list(_neighbors(question, router))
     if receiver is not None:
         far = distances(network, receiver.datapath)
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
@@ -187,7 +193,8 @@ def _may_forward(question: Question, port: LogicalPort) -> bool:
 
 def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:
     """The address of the adjacent router that has a packet's destination, or else of the gateway router on the sender's host."""
-    network, address = question.network, leg.seen_destination
+    network = question.network
+    address = leg.seen_destination
     having = [ip for other, ip in beside if any(address in ips_of(port) for port in network.ports(other))]
     local = [ip for other, ip in beside if any(port.chassis == leg.port.chassis != "" for port in network.ports(other, "l3gateway"))]
     found = having or local
@@ -196,7 +203,8 @@ def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]])
 
 def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
     """The addresses that the user's physical routers have in the subnets of a router port."""
-    network, side = question.network, question.network.peer(port)
+    network = question.network
+    side = question.network.peer(port)
     for gateway in stated_gateways(network, side.datapath) if side else ():
         if gateway.ipv6 == question.ipv6 and any(own.covers(gateway) for own in addresses_in(port.addresses)):
             yield str(gateway)

@@ -38,7 +38,8 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence 
 
 def missing_router(question: Question, switch: Datapath, address: str, *, is_next_hop: bool) -> Evidence | None:
     """The cause if no port of a switch has an address, because the router port that should have it is broken."""
-    fact, subnet = f"no port on {place(switch)} has the address {address}", subnet_on(question, switch, address)
+    fact = f"no port on {place(switch)} has the address {address}"
+    subnet = subnet_on(question, switch, address)
     sides = [(side, peer_of(question, side)) for side in sides_of(question, switch.uuid)]
     is_gateway = is_next_hop or (subnet.num_addresses > 2 and ip_address(address) == subnet[1])
     for port in (port for _, port in sides if port and has_address(port, address)):
@@ -95,7 +96,8 @@ def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datap
     words: tuple[str, ...] = ()
     for text in port.networks:
         if is_within(text.partition("/")[0], str(subnet)):
-            words, own = ("remove", PORT, port.name, "networks", atom(text), "--"), text.partition("/")[0]
+            words = ("remove", PORT, port.name, "networks", atom(text), "--")
+            own = text.partition("/")[0]
     own = own or lost_address(question, switch, subnet, router_of(question, port))
     length = Guess(str(subnet.prefixlen), "LENGTH", "the router port no longer shows its prefix length")
     remedy = nbctl(*words, "add", PORT, port.name, "networks", atom(own + "/" + length))

@@ -71,7 +71,8 @@ def rules_of(question: Question, router: nb.LogicalRouter) -> list[nb.NAT]:
 
 def dangling_sides(question: Question) -> list[tuple[nb.LogicalSwitchPort, Datapath]]:
     """The ports of type `router` that lead to no existing router port, each with its switch."""
-    network, northbound = question.network, question.northbound
+    network = question.network
+    northbound = question.northbound
     existing = {row.name for row in northbound.where(nb.LogicalRouterPort, columns="name")}
     sides = [row for row in northbound.where(nb.LogicalSwitchPort, "type", "router") if wanted_by(row) not in existing]
     return [(row, network.datapath(port.datapath)) for row in sorted(sides, key=wanted_by) if (port := network.port(row.name))]
@@ -86,7 +87,8 @@ def is_uplink(question: Question, port: nb.LogicalRouterPort, taken: Collection[
     """Whether a router port's subnet has the external address of a NAT rule, or a gateway's default route leaves by it to a next hop
     that is not `taken` by a router. A link-local next hop counts only with `output_port`.
     """
-    router, binding = router_of(question, port), question.network.port(port.name)
+    router = router_of(question, port)
+    binding = question.network.port(port.name)
     if router is None:
         return False
     outer = [rule.external_ip for rule in rules_of(question, router)]

@@ -44,7 +44,8 @@ POLICY = "Logical_Router_Policy"
 
 def unrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in the routing stage."""
-    router, destination = last.datapath, destination_of(last)
+    router = last.datapath
+    destination = destination_of(last)
     if (route := question.of_router(last, nb.LogicalRouterStaticRoute, "static_routes")) and route.nexthop == "discard":
         fact = f"the route {route.ip_prefix} of {called(router)} discards packets to {destination}"
         return Evidence(fact, route_row(router, route), (commands.route_removal(question, router, route),))
@@ -85,7 +86,9 @@ def _denied(question: Question, router: Datapath, destination: str) -> str:
 
 def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Evidence:
     """Explain why a router has no usable route for a packet."""
-    router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
+    router = last.datapath
+    destination = destination_of(last)
+    table = commands.route_table(question, last)
     if cause := unused_routes(question, leg, last):
         return cause
     is_inside = question.receiver(leg) is not None or is_private(destination)
@@ -104,7 +107,9 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
 
 def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence | None:
     """The cause if a router has a route for a packet, but in a table that none of its ports uses."""
-    router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
+    router = last.datapath
+    destination = destination_of(last)
+    table = commands.route_table(question, last)
     routes = [row for row in commands.static_routes(question, router) if row.route_table not in ("", table)]
     names = [port.name for port in question.network.ports(router.uuid)] if routes else []
     used = {RouterPortOptions.route_table(row.options) for row in question.northbound.among(nb.LogicalRouterPort, "name", names)}
@@ -144,7 +149,8 @@ def _marker(leg: Leg, policy: nb.LogicalRouterPolicy) -> str:
 
 def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a next hop whose MAC address the router cannot resolve."""
-    address, network = destination_of(last), question.network
+    address = destination_of(last)
+    network = question.network
     port = network.port_at(last.packet[OUTPORT])
     port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
     side = network.peer(port) if port else None
@@ -192,7 +198,8 @@ def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     """The cause for a packet that has left the network by a port other than its receiver's."""
-    receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
+    receiver = question.receiver(leg)
+    routed = [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
     if GAP in port.options:
@@ -203,7 +210,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     what = "the reply" if leg is question.back else "it"
     may_return = port.kind in PHYSICAL and not _is_refused_outside(question, leg)
     if may_return and leg.stray and any(back := routed_back(leg.stray, needs_reply=question.needs_reply)):
-        fact, address = f"{what} leaves by {where}", leg.seen_destination
+        fact = f"{what} leaves by {where}"
+        address = leg.seen_destination
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
             return Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
@@ -286,7 +294,8 @@ def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidenc
     caller must complete.
     """
     for table in reversed(tables):
-        router, name = table.datapath, called(table.datapath)
+        router = table.datapath
+        name = called(table.datapath)
         policy = (
             question.of_router(table, nb.LogicalRouterPolicy, "policies")
             if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
@@ -315,5 +324,6 @@ def looping(question: Question, leg: Leg) -> Evidence:
     if cause := cut_off(question, leg):
         return cause
     row, router = max(routes, key=lambda each: circle[each[1]].priority)
-    decided, remedy = route_row(router, row), commands.route_removal(question, router, row)
+    decided = route_row(router, row)
+    remedy = commands.route_removal(question, router, row)
     return Evidence(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))

@@ -19,8 +19,10 @@ from pyovn.schemas import nb, sb
 
 def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None, need: Need | None) -> Evidence | None:
     """The cause if such an ACL outranks the `dropping` one. None stands for `default_acl_drop`."""
-    network, northbound = question.network, question.northbound
-    sender, receiver = network.port_at(table.packet[INPORT]), network.port_at(table.packet[OUTPORT])
+    network = question.network
+    northbound = question.northbound
+    sender = network.port_at(table.packet[INPORT])
+    receiver = network.port_at(table.packet[OUTPORT])
     if table.is_ingress or not sender or not receiver or sender.kind or sender.chassis in ("", receiver.chassis):
         return None
     groups = port_groups(network, sender)

@@ -132,7 +132,8 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
     """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
     the endpoints have no address family in common.
     """
-    start, goal = question.start, question.goal
+    start = question.start
+    goal = question.goal
     if question.entry is None:
         if goal.port:
             yield from behind_disabled_router(question, goal.port)

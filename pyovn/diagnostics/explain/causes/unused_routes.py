@@ -43,12 +43,15 @@ def _ports(question: Question, router: Datapath) -> list[LogicalPort]:
 
 
 def _leads_to(port: LogicalPort, address: str) -> bool:
-    is_link_local, wanted = is_within(address, "fe80::/64"), parse_address(address)
+    is_link_local = is_within(address, "fe80::/64")
+    wanted = parse_address(address)
     return is_link_local or any(own.covers(wanted) for own in addresses_in(port.addresses) if wanted)
 
 
 def without_way(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
-    ports, name, hop = _ports(question, router), route.output_port, route.nexthop
+    ports = _ports(question, router)
+    name = route.output_port
+    hop = route.nexthop
     if parse_address(hop) is None or "/" in hop:
         return None if hop in ("", "discard") else Evidence("that is not an IP address", route_row(router, route))
     if name and name not in [port.name for port in ports]:
@@ -64,7 +67,8 @@ def without_way(question: Question, router: Datapath, route: nb.LogicalRouterSta
     elif any(_leads_to(port, hop) for port in ports):
         return None
     for port in ports:
-        row, side = question.northbound.named(nb.LogicalRouterPort, port.name), question.network.peer(port)
+        row = question.northbound.named(nb.LogicalRouterPort, port.name)
+        side = question.network.peer(port)
         beyond = question.network.datapath(side.datapath) if side else None
         if row and beyond and (name or _has_next_hop(question, router, beyond, hop)):
             return router_ports.without_subnet(question, row, beyond, subnet_on(question, beyond, hop))
@@ -74,7 +78,8 @@ def without_way(question: Question, router: Datapath, route: nb.LogicalRouterSta
 
 def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: str) -> bool:
     """Whether a next hop is on a switch or peer router, or the router's SNAT address shows that it is on its physical network."""
-    network, address = question.network, parse_address(hop)
+    network = question.network
+    address = parse_address(hop)
     assert address is not None
     if address.ip in own_addresses(network, beyond.uuid) or hop in map(str, external_gateways(network, beyond.uuid)):
         return True
@@ -106,10 +111,8 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
     session = next(iter(sessions), None)
     if session is None or session.dst_ip != route.nexthop:
         return None
-    decided, remedy = (
-        route_row(router, route, "bfd"),
-        nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD"),
-    )
+    decided = route_row(router, route, "bfd")
+    remedy = nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD")
     ports = _ports(question, router)
     port = next(
         (each for each in ports if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))), None
@@ -132,7 +135,8 @@ def _without_host(question: Question, port: LogicalPort, address: str) -> Eviden
 
 def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Evidence]:
     """The reasons for which a router port hears no BFD packets from an address, as far as the databases show them."""
-    network, side = question.network, question.network.peer(port)
+    network = question.network
+    side = question.network.peer(port)
     if side is None:
         yield from (router_ports.unlinked(question, row) for row in free_ports(question) if row.name == port.name)
         return
@@ -148,7 +152,8 @@ def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterato
 
 def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Evidence]:
     """The reasons for which the logical router at the far end of a BFD session does not run its half."""
-    northbound, own = question.northbound, ips_of(port)
+    northbound = question.northbound
+    own = ips_of(port)
     router = question.network.datapath(peer.datapath)
     if not has_gateway(peer) and own:
         yield _without_host(question, peer, own[0])

@@ -30,7 +30,8 @@ from pyovn.schemas import nb, sb
 
 
 def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Evidence]:
-    network, binding = question.network, question.network.port(port.name)
+    network = question.network
+    binding = question.network.port(port.name)
     side = network.peer(binding) if binding else None
     if cause := disabled_router(question, port):
         yield cause
@@ -47,7 +48,8 @@ def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Evi
 
 def disabled_owner(question: Question) -> Iterator[Evidence]:
     """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for that address is."""
-    northbound, goal = question.northbound, question.goal
+    northbound = question.northbound
+    goal = question.goal
     if goal.port is not None or not goal.addresses or (question.there and question.there.arrived):
         return
     address = goal.addresses[0]
@@ -62,10 +64,13 @@ def disabled_owner(question: Question) -> Iterator[Evidence]:
 
 def cut_off_router(question: Question) -> Iterator[Evidence]:
     """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
-    network, there, goal = question.network, question.there, question.goal
+    network = question.network
+    there = question.there
+    goal = question.goal
     if not is_inside_address(network, goal) or (there and (there.arrived or there.is_refused)):
         return
-    address, northbound = goal.addresses[0], question.northbound
+    address = goal.addresses[0]
+    northbound = question.northbound
     visited = {step.datapath.northbound for step in there.tables} if there and there.resolved else set()
     owners = {network.datapath(each).northbound for each in translating(network, address)}
     for rule in northbound.where(nb.NAT, "external_ip", address):
@@ -85,7 +90,8 @@ def cut_off_router(question: Question) -> Iterator[Evidence]:
 
 def uplink_faults(question: Question) -> Iterator[Evidence]:
     """The faults of the uplinks that the routers on a request's path have in the subnet of its destination."""
-    there, northbound = question.there, question.northbound
+    there = question.there
+    northbound = question.northbound
     if there is None or not there.resolved:
         return
     yield from _without_gateways(question, there)

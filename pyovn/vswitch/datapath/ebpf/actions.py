@@ -114,11 +114,14 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
 
 @clearable_cache(4096)
 def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
-    fields, written, values = keys.fields_for(eth_type), 0, 0
+    fields = keys.fields_for(eth_type)
+    written = 0
+    values = 0
     for at, keep, value in slots:
         if at not in _WRITABLE.get(eth_type, _LINK_SLOTS):
             raise UnsupportedError
-        shift, ones = fields[at].shift, fields[at].ones
+        shift = fields[at].shift
+        ones = fields[at].ones
         written |= (~keep & ones) << shift
         values = values & ~((~keep & ones) << shift) | value << shift
     words = enumerate(zip(keys.words_of(written | values), keys.words_of(values)))
@@ -131,7 +134,8 @@ def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
 
 
 def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
-    fields, hashed = keys.fields_for(eth_type), choice.Fields(crc32(f"({wanted.seed}, [".encode()))
+    fields = keys.fields_for(eth_type)
+    hashed = choice.Fields(crc32(f"({wanted.seed}, [".encode()))
     for location, at in zip(hashed.at, wanted.slots):
         location.offset, location.size = fields[at].start, fields[at].end - fields[at].start
     steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))

@@ -30,12 +30,14 @@ log = logging.getLogger("bridge")
 
 PACKAGES = ("core", "packet", "ebpf", "vswitch/datapath/ebpf/program")
 """The programs, and all packages that they or the compiler may import."""
-_CHECKSUM_SIZE, _MAX_SIZE = 32, 1 << 24
+_CHECKSUM_SIZE = 32
+_MAX_SIZE = 1 << 24
 
 
 def _fingerprint() -> bytes:
     """A digest of the source files, the Python version and the CPU's memory ordering."""
-    digest, root = hashlib.sha256(f"{sys.version} {language.KEEPS_ORDER}".encode()), Path(pyovn.__file__).parent
+    digest = hashlib.sha256(f"{sys.version} {language.KEEPS_ORDER}".encode())
+    root = Path(pyovn.__file__).parent
     for file in sorted([Path(__file__), *(file for package in PACKAGES for file in (root / package).rglob("*.py"))]):
         digest.update(os.fsencode(file) + hashlib.sha256(file.read_bytes()).digest())
     return digest.digest()
@@ -88,7 +90,8 @@ def _read(file: Path) -> Image:
         # The program runs in the kernel and sees all packets, so nobody else may have written it.
         if not stat.S_ISREG(status.st_mode) or status.st_uid != os.geteuid() or status.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
             raise ValueError(f"{file} is not a file that only this user can write")
-        checksum, content = opened.read(_CHECKSUM_SIZE), opened.read(_MAX_SIZE)
+        checksum = opened.read(_CHECKSUM_SIZE)
+        content = opened.read(_MAX_SIZE)
     if checksum != _checksum(file, content):
         raise ValueError(f"{file} is damaged, or is from another version")
     return _decoded(content)

@@ -41,10 +41,15 @@ class KernelConnections:
 
     def __init__(self, kernel: Kernel) -> None:
         maps = kernel.maps
-        self._slots, self._zones = maps.array(connections.CONNECTIONS), maps.array(connections.ZONES)
+        self._slots = maps.array(connections.CONNECTIONS)
+        self._zones = maps.array(connections.ZONES)
         self._index = maps.array(connections.CONNECTION_INDEX)
-        self._policies, self._request = maps.array(connections.POLICIES), maps.array(upkeep.REQUEST)
-        self._kernel, self._settings, self._found, self._hand = kernel, kernel.settings, maps.array(upkeep.FOUND)[0], 0
+        self._policies = maps.array(connections.POLICIES)
+        self._request = maps.array(upkeep.REQUEST)
+        self._kernel = kernel
+        self._settings = kernel.settings
+        self._found = maps.array(upkeep.FOUND)[0]
+        self._hand = 0
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
@@ -98,7 +103,8 @@ class KernelConnections:
         """Delete the expired connections in the next fraction `share` of the table, so that the zone counts stay accurate. Yields where
         the caller may pause.
         """
-        first, length = self._hand, self._slots.length
+        first = self._hand
+        length = self._slots.length
         self._hand = min(first + 1 + int(share * length), length) % length
         return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
 
@@ -161,7 +167,8 @@ def _policy(timeouts: Mapping[str, int]) -> Policy:
 
 def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
     """Build the `upkeep` request for a flush filter. It selects all matching connections, and no others if `_is_exact(wanted)`."""
-    value, mask = connections.Connection(), connections.Connection()
+    value = connections.Connection()
+    mask = connections.Connection()
     for direction, ends in enumerate((wanted.original, wanted.reply)):
         fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
         fields |= {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None} if not direction else {}
@@ -201,7 +208,8 @@ def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
     if not (stored.exists and now * SECOND < state < BUSY):
         return None
     entry = CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND)
-    entry.replied, entry.assured = bool(stored.is_replied), bool(stored.is_assured)
+    entry.replied = bool(stored.is_replied)
+    entry.assured = bool(stored.is_assured)
     entry.mark, entry.label = stored.mark, int.from_bytes(bytes(stored.label))
     entry.tcp = stored.tcp if stored.tuples[0].protocol == TCP else None
     return entry
@@ -213,7 +221,8 @@ def pack(entries: Iterable[CtEntry]) -> bytes:
 
 
 def _slot(entry: CtEntry) -> connections.Connection:
-    state, label = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.state), Label.from_buffer_copy(entry.label.to_bytes(16))
+    state = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.state)
+    label = Label.from_buffer_copy(entry.label.to_bytes(16))
     stored = connections.Connection(state, (_tuple(entry.original), _tuple(entry.reply)), label, entry.mark, int(entry.began))
     stored.exists, stored.is_replied, stored.is_assured, stored.nat = True, entry.replied, entry.assured, nat_bits(stored)
     if entry.tcp is not None:
@@ -231,7 +240,8 @@ def _copy_numbers(source: Struct, target: Struct) -> None:
 
 
 def _key(ends: Tuple) -> Key:
-    src, dst = int.from_bytes(bytes(ends.src)), int.from_bytes(bytes(ends.dst))
+    src = int.from_bytes(bytes(ends.src))
+    dst = int.from_bytes(bytes(ends.dst))
     return Key(ends.zone, ends.family, ends.protocol, src, dst, ends.sport, ends.dport)
 
 

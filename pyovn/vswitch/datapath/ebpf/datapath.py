@@ -56,10 +56,13 @@ from pyovn.vswitch.model.port import BridgePort
 
 log = logging.getLogger("bridge")
 
-TABLE_FULL, STALE = counter("ebpf_flow_table_full", "dpif_flow_put_error"), counter("ebpf_drop_stale_upcall")
+TABLE_FULL = counter("ebpf_flow_table_full", "dpif_flow_put_error")
+STALE = counter("ebpf_drop_stale_upcall")
 REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
-NARROWED, GROWING = counter("ebpf_flow_narrowed"), counter("ebpf_flow_table_growing", "dpif_flow_put_error")
-RESERVED_MASKS, MAX_NARROWED = 32, 4096
+NARROWED = counter("ebpf_flow_narrowed")
+GROWING = counter("ebpf_flow_table_growing", "dpif_flow_put_error")
+RESERVED_MASKS = 32
+MAX_NARROWED = 4096
 GROWTH = 4
 LOG_INTERVAL_S = 60.0
 """The minimum time between two equal log lines about a table without room."""
@@ -104,11 +107,14 @@ class EbpfDatapath:
 
     def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels) -> None:
         settings = kernel.settings
-        self._kernel, self._ports, self._tunnels = kernel, ports, tunnels
+        self._kernel = kernel
+        self._ports = ports
+        self._tunnels = tunnels
         self._upcalls = kernel.upcalls
         self.connections = KernelConnections(kernel)
         self.description = "eBPF"
-        self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
+        self._flows = FlowTable(kernel.maps, settings.secret)
+        self._actions = ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
         self._owners: dict[KernelFlow, _Installed] = {}
         self._unreported: dict[_Installed, None] = {}
@@ -138,7 +144,8 @@ class EbpfDatapath:
         for flow in self.inherited:
             key, first_action = self._flows.read(flow)
             if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
-                ids, used = tuple(self._actions.recirc_ids(first_action)), self._flows.take_usage(flow)[2]
+                ids = tuple(self._actions.recirc_ids(first_action))
+                used = self._flows.take_usage(flow)[2]
                 yield InheritedFlow(keys.RECIRC_ID.of(key), ids, used, partial(self._packet_of, key))
 
     def _packet_of(self, inherited: int) -> DpPacket:
@@ -180,14 +187,16 @@ class EbpfDatapath:
         self.count_ports()
         for port in ports:
             counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
-            packets, octets = counted.too_long.take(), counted.too_long_octets.take()
+            packets = counted.too_long.take()
+            octets = counted.too_long_octets.take()
             port.tx_packets, port.tx_bytes = max(port.tx_packets - packets, 0), max(port.tx_bytes - octets, 0)
             port.tx_dropped += packets
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         _count_received(megaflow, bool(packet.frame), len(packet.frame))
         handle: _Handle = packet.handle
-        key, recirc_id = handle.key, megaflow.point.recirc_id
+        key = handle.key
+        recirc_id = megaflow.point.recirc_id
         if packet.recirc_id != recirc_id or not packet.frame:
             key = keys.RECIRC_ID.replaced(key, recirc_id)
         eth_type = keys.ETH_TYPE.read(key)
@@ -215,7 +224,8 @@ class EbpfDatapath:
                 flow = self._flows.put(flow_key, actions.first, reserve)
             except MasksFullError:
                 continue
-            installed.flows[flow_key], self._owners[flow] = (flow, actions), installed
+            installed.flows[flow_key] = (flow, actions)
+            self._owners[flow] = installed
             actions.users += 1
             if mask != wanted:
                 self._add_narrowed(flow, installed, flow_key)
@@ -265,7 +275,8 @@ class EbpfDatapath:
                 usages.append(self._usage(installed))
                 with suppress(FullError, UnsupportedError):
                     self._change(installed, new.metered_actions())
-                    self._installed[new], installed.megaflow = self._installed.pop(old), new
+                    self._installed[new] = self._installed.pop(old)
+                    installed.megaflow = new
         return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
 
     def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
@@ -301,8 +312,10 @@ class EbpfDatapath:
     def _collect_flow(self, installed: _Installed, flow: KernelFlow) -> None:
         packets, octets, used = self._flows.take_usage(flow)
         if packets:
-            installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
-            installed.used, self._unreported[installed] = max(installed.used, used), None
+            installed.packets = installed.packets + packets
+            installed.octets = installed.octets + octets
+            installed.used = max(installed.used, used)
+            self._unreported[installed] = None
             _count_received(installed.megaflow, packets, octets)
             _count_sent(installed.megaflow.actions, packets, octets)
 
@@ -321,7 +334,8 @@ class EbpfDatapath:
         frame = packet.frame
         handle: _Handle = packet.handle or _Handle(b"", 0)
         if len(actions) == 1 and isinstance(only := actions[0], (Output, TunnelOutput)) and only.max_len:
-            frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
+            frame = frame[: only.max_len]
+            actions = (only._replace(max_len=0),)
         try:
             if handle.placed is not None and handle.placed[0] is actions:
                 first, key = handle.placed[1].first, handle.key
@@ -356,7 +370,9 @@ class EbpfDatapath:
 
     def take(self, upcall: Upcall, now: float) -> list[DpPacket]:
         """Convert an upcall to packets for the slow path. There are none if the upcall only asks ovs-vswitchd to execute an action."""
-        key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
+        key = upcall.key
+        step = self._actions.steps.get(upcall.action)
+        port = self._kernel.names.get(upcall.port)
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
         if is_stale or not upcall.frame or port is None or keys.GENERATION.read(key) != self._generation:
             STALE.count += 1
@@ -367,7 +383,8 @@ class EbpfDatapath:
         packets = []
         for frame in _frames_of(upcall, step):
             packet = self._parse(frame, key)
-            frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
+            frame = packet.frame
+            tunnel = keys.read_metadata(key, packet.flow)
             userdata = 0 if step is None else step.number
             packets.append(DpPacket(frame, packet.flow, port, keys.RECIRC_ID.read(key), userdata, tunnel, _Handle(key, upcall.mru)))
         return packets
@@ -454,7 +471,8 @@ def _grown(slots: int, limit: int) -> int:
 
 def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
     if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
-        port.rx_packets, port.rx_bytes = port.rx_packets + packets, port.rx_bytes + octets
+        port.rx_packets = port.rx_packets + packets
+        port.rx_bytes = port.rx_bytes + octets
 
 
 def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:

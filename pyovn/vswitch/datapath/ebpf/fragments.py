@@ -9,14 +9,17 @@ from pyovn.runtime.linux.bpf_loader import Maps, fence
 from pyovn.vswitch.conntrack.fragments import Fragments
 from pyovn.vswitch.datapath.ebpf.program.fragments import CONTENTS, DATAGRAMS, FATES, LOAN_NS, Contents, Fate, tally_of
 
-_HEADER_AT, _PAYLOAD_AT = offsetof(Contents, "header"), offsetof(Contents, "payload")
+_HEADER_AT = offsetof(Contents, "header")
+_PAYLOAD_AT = offsetof(Contents, "payload")
 
 
 class KernelFragments:
     """The eBPF program's reassembly buffers, each of which holds the fragments of one datagram."""
 
     def __init__(self, maps: Maps) -> None:
-        self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)
+        self._datagrams = maps.array(DATAGRAMS)
+        self._contents = maps.array(CONTENTS)
+        self._fates = maps.array(FATES)
 
     def whole(self, frame: bytes, number: int, rest: int, sent_ns: int) -> bytes | None:
         """Complete an upcall's frame with the last `rest` bytes of reassembly buffer `number`, and release the buffer.
@@ -24,7 +27,9 @@ class KernelFragments:
         Returns None if the buffer may have been reused. If the buffer holds the whole payload, only the frame's Ethernet header is
         used.
         """
-        datagram, memory, at = self._datagrams[number], self._contents.memory, number * self._contents.stride
+        datagram = self._datagrams[number]
+        memory = self._contents.memory
+        at = number * self._contents.stride
         if rest == datagram.size:
             frame = frame[: datagram.link_size] + memory[at + _HEADER_AT : at + _HEADER_AT + datagram.header_size]
         end = at + _PAYLOAD_AT + datagram.size
@@ -40,5 +45,6 @@ class KernelFragments:
         increases = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
         counters.seen.update({(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()})
         if counters.in_kernel or any(increases.values()):
-            datagrams, now_ns = (self._datagrams[number] for number in range(self._datagrams.length)), time.monotonic_ns()
+            datagrams = (self._datagrams[number] for number in range(self._datagrams.length))
+            now_ns = time.monotonic_ns()
             counters.in_kernel = sum(each.waiting for each in datagrams if each.until > now_ns)

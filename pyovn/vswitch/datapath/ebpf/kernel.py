@@ -113,7 +113,8 @@ class Kernel:
         """The port numbers that the flows of a previous process refer to. They are not given to new ports."""
 
     def _inherit(self, slots: int, flow_slots: int) -> Maps:
-        prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPCALL_TAP_NAME).ifindex)
+        prefix = f"{ingress_programs.FAMILY}{LAYOUT}"
+        inherited = ingress_programs.maps_at(netdev.must_read_link(UPCALL_TAP_NAME).ifindex)
         existing = inherited.get(prefix + CONNECTIONS.name)
         self.has_new_table = existing is None or existing.entries < slots
         slots = max(slots, existing.entries if existing else 0)
@@ -191,9 +192,13 @@ class Kernel:
             free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
             if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
                 raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports, which is the maximum")
-            self.numbers[name], self.names[number], self._last_number = number, name, number
+            self.numbers[name] = number
+            self.names[number] = name
+            self._last_number = number
         port = self.ports[self.numbers[name]]
-        port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex
+        port.name[:] = list(os.fsencode(name).ljust(len(port.name), b"\0"))
+        port.mtu = mtu
+        port.ifindex = ifindex
         return self.numbers[name]
 
     def remove_port(self, name: str) -> None:

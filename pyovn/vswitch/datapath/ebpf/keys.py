@@ -92,7 +92,8 @@ _TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
     field(f"tunnel.{name}") for name in ("src", "dst", "options", "vni", "family", "option_bytes", "is_oam")
 ]
 _ALWAYS, _WHOLE_TUNNEL = (sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL))
-_TOS, _TTL = _IPV4_FIELDS[slot.TUN_TOS], _IPV4_FIELDS[slot.TUN_TTL]
+_TOS = _IPV4_FIELDS[slot.TUN_TOS]
+_TTL = _IPV4_FIELDS[slot.TUN_TTL]
 _OUTER = field("tunnel")
 _IPV4_METADATA, _IPV6_METADATA = ([(at, fields[at]) for at in _METADATA if at in fields] for fields in (_IPV4_FIELDS, _IPV6_FIELDS))
 MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
@@ -120,7 +121,8 @@ def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool
     A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel fields are
     matched as a whole, because they determine the OpenFlow port.
     """
-    fields, mask = fields_for(eth_type), _ALWAYS
+    fields = fields_for(eth_type)
+    mask = _ALWAYS
     has_tunnel = is_first_pass
     for at, bits in terms:
         if at in fields:

@@ -12,7 +12,9 @@ from pyovn.vswitch.host.devices import ARRIVALS_SIZE, ETH_P_ALL
 from pyovn.vswitch.host.link_messages import Format
 from pyovn.vswitch.host.link_worker import Inlet, LinkWorker
 
-_SO_RCVMARK, _SOL_PACKET, _PACKET_IGNORE_OUTGOING = 75, 263, 23
+_SO_RCVMARK = 75
+_SOL_PACKET = 263
+_PACKET_IGNORE_OUTGOING = 23
 _MARK = 0xFFFFF014
 """The offset at which a socket filter reads a packet's mark (SKF_AD_OFF + SKF_AD_MARK)."""
 _ONLY_MARKED: f.Program = ((f.LOAD_WORD, 0, 0, _MARK), (f.IF_EQUAL, 1, 0, 0), (f.RETURN, 0, 0, 0xFFFF), (f.RETURN, 0, 0, 0))

@@ -27,11 +27,13 @@ def converted(old: bytes) -> bytes:
     empty = Connection()
     tcp.take_over(empty.tcp)
     new = bytearray(bytes(empty)) * count
-    old_words, new_words = memoryview(old).cast("q"), memoryview(new).cast("q")
+    old_words = memoryview(old).cast("q")
+    new_words = memoryview(new).cast("q")
     for word in {*range(OLD_SIZE // 8)} - {_ACKNOWLEDGED_AT // 8}:
         new_words[word :: _SIZE // 8] = old_words[word :: OLD_SIZE // 8]
     # The stage is the lowest byte of the first word.
-    stages, replied = old[::OLD_SIZE], old[offsetof(Connection, "is_replied") :: OLD_SIZE]
+    stages = old[::OLD_SIZE]
+    replied = old[offsetof(Connection, "is_replied") :: OLD_SIZE]
     new[::_SIZE] = stages.translate(_NEW_STAGES)
     new[offsetof(Connection, "is_assured") :: _SIZE] = bytes(map(and_, stages.translate(_ASSURES), replied))
     return bytes(new)

@@ -52,7 +52,9 @@ class Ports:
     """
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
-        self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
+        self._kernel = kernel
+        self._intake = context.intake
+        self._lose = context.lose
         self._devices = HostDevices(context, self._follow)
         self._users: dict[str, tuple[frozenset[int], bool]] = {}
         """For each port, the tags of its VLAN devices and whether other tools have filters on it. The least recently checked port is first.
@@ -77,7 +79,8 @@ class Ports:
         return io.name
 
     def _attach(self, name: str) -> None:
-        (io, link), kernel = self._devices.open[name], self._kernel
+        io, link = self._devices.open[name]
+        kernel = self._kernel
         old_tags, had_filters = self._users.pop(name, (frozenset(), False))
         uppers = self._devices.users.uppers(link.ifindex)
         tags, has_filters = self._users[name] = uppers.tags, ingress_programs.has_others(link.ifindex)

@@ -44,7 +44,8 @@ _COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason
 
 log = logging.getLogger("bridge")
 
-TURN_S, GROWTH_RETRY_S = 1.0, 60.0
+TURN_S = 1.0
+GROWTH_RETRY_S = 60.0
 LOST_AFTER_TURNS = 10
 """An upcall is lost if its frame has not been read after this many turns. Seconds would also count a stall, in which nothing is read."""
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
@@ -71,11 +72,13 @@ class EbpfProvider:
 
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, *_ = context
-        self._leftovers, self._renew = leftovers, context.renew
+        self._leftovers = leftovers
+        self._renew = context.renew
         tracker = self._tracker = context.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
         kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), FIRST_FLOW_SLOTS, context.rundir)
-        self._ports, self._tunnels = Ports(kernel, context), Tunnels(kernel, context)
+        self._ports = Ports(kernel, context)
+        self._tunnels = Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
         if kernel.has_new_table:
@@ -85,7 +88,8 @@ class EbpfProvider:
         for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
             self.datapath.connections.set_limit(zone, limit)
         tracker.default_max = kernel.slots
-        self._counters, self._senders = kernel.maps.array(COUNTERS), kernel.maps.array(SENDERS)
+        self._counters = kernel.maps.array(COUNTERS)
+        self._senders = kernel.maps.array(SENDERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._loop.now()
         self._turns_ns: deque[int] = deque([0], maxlen=LOST_AFTER_TURNS)
@@ -96,10 +100,12 @@ class EbpfProvider:
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
         self._intake.watch(kernel.upcall_tap.fileno(), self._read)
-        self._links, self._inlet = context.links, link_inlet(kernel, context.links)
+        self._links = context.links
+        self._inlet = link_inlet(kernel, context.links)
         self._links.add_inlet(self._inlet)
         self._repairing, self._recreating = Chore(context.worker, self._repair, interval_s=TURN_S), Chore(context.worker, self._recreate)
-        self._growing, self._may_grow_at = Chore(context.worker, self._grow), 0.0
+        self._growing = Chore(context.worker, self._grow)
+        self._may_grow_at = 0.0
         self.datapath.max_sizes = self._max_sizes()
 
     def _max_sizes(self) -> TableSizes:
@@ -152,7 +158,8 @@ class EbpfProvider:
         self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
-        lost, upcalls = self._switch.ofproto.lost, self._kernel.upcalls
+        lost = self._switch.ofproto.lost
+        upcalls = self._kernel.upcalls
         upcalls.refund(upcall, upcall.cost)
         try:
             for packet in self.datapath.take(upcall, now):
@@ -187,15 +194,18 @@ class EbpfProvider:
         await in_worker(self._leftovers.remove, but=self._kernel.program)
 
     def turn(self, now: float) -> None:
-        tracker, settings = self._tracker, self._kernel.settings
+        tracker = self._tracker
+        settings = self._kernel.settings
         lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
         if lacks_slots:
             self._renew()
             return
         self.datapath.max_sizes = self._max_sizes()
         settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
-        settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
-        settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
+        settings.checks_sequence = tracker.checks_sequence
+        fragments = tracker.fragments
+        settings.shortest_fragments[:] = (fragments.min_size[4], fragments.min_size[6])
+        settings.max_fragments = fragments.max_waiting
         settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
         self._tunnels.ports.turn()
         if self._takeover.turn(now):
@@ -227,7 +237,8 @@ class EbpfProvider:
             if reason in _FIRST_WARNINGS and reason in increased and not own_counter.count:
                 log.warning(_FIRST_WARNINGS[reason])
             own_counter.count += self._counted[reason] - before[reason]
-        ofproto, kernel = self._switch.ofproto, self._kernel
+        ofproto = self._switch.ofproto
+        kernel = self._kernel
         kernel.fragments.count(self._tracker.fragments)
         for number in kernel.upcalls.reclaim_tickets(self._turns_ns[0]):
             count_lost(ofproto, kernel.names.get(number), 1)
@@ -245,7 +256,8 @@ class EbpfProvider:
         return 0.0 if self._long_work or self._takeover.is_renewing() else self._turn_at
 
     def close(self, *, is_final: bool) -> None:
-        self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
+        self._tracker.default_max = entry.MAX_CONNECTIONS
+        self._tracker.fragments.in_kernel = 0
         self._takeover.close()
         self._repairing.cancel()
         self._recreating.cancel()

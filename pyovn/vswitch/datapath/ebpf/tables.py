@@ -64,7 +64,8 @@ class Numbers:
     """Allocates the indexes of an array map, starting at 1."""
 
     def __init__(self, length: int) -> None:
-        self._fresh, self.length = 1, length
+        self._fresh = 1
+        self.length = length
         self._resting: deque[tuple[float, int]] = deque()
         self.inherited: set[int] = set()
         """The numbers that a previous process had in use. Only `give_back` makes them available again."""
@@ -107,7 +108,8 @@ class ActionTable:
         self._smaller: _Untyped | None = None
         """The previous map, while some devices have the program that uses it."""
         self._meters: _Untyped = maps.array(METERS)
-        self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
+        self._numbers = Numbers(self.array.length)
+        self._meter_numbers = Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
         """The encoded actions by their index in the map. An entry stays until the index is reused."""
         self._known: dict[Steps, Actions] = {}
@@ -187,7 +189,8 @@ class ActionTable:
             self.array[at] = content = _ACTION.pack(step.kind, following, other, number) + step.arguments
             if self._smaller is not None:
                 self._smaller[at] = content
-            self.steps[at], following = step, at
+            self.steps[at] = step
+            following = at
         return following
 
     def _use_meter(self, meter: MeterState, placed: Actions) -> int:
@@ -206,7 +209,8 @@ class ActionTable:
         for bucket, band in zip(meter.drop_buckets, kernel.bands):
             _move_counters(band, bucket)
             band.rate, band.burst_ns = bucket.band.rate, int(bucket.capacity * 1e9 / (bucket.band.rate or 1))
-        kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(meter.drop_buckets)
+        kernel.is_by_packets = bool(meter.flags & MeterFlag.PKTPS)
+        kernel.count = len(meter.drop_buckets)
         kernel.step_ns = int(meter.step_s * 1e9)
 
     @property
@@ -287,9 +291,12 @@ def _size_of(steps: Steps) -> int:
 
 
 def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
-    packets, octets = kernel.packets.value, kernel.octets.value
-    ours.packets, ours.bytes = ours.packets + packets - kernel.settled_packets, ours.bytes + octets - kernel.reported_octets
-    kernel.settled_packets, kernel.reported_octets = packets, octets
+    packets = kernel.packets.value
+    octets = kernel.octets.value
+    ours.packets = ours.packets + packets - kernel.settled_packets
+    ours.bytes = ours.bytes + octets - kernel.reported_octets
+    kernel.settled_packets = packets
+    kernel.reported_octets = octets
 
 
 MaskedKey: TypeAlias = tuple[int, bytes]
@@ -343,7 +350,8 @@ class _FlowMaps:
         self.array: _Untyped = maps.array(flow_table.FLOWS)
         self.index = maps.array(flow_table.FLOW_INDEX).words
         statistics = maps.array(flow_table.STATISTICS)
-        self._statistics, self._memory = statistics.words, statistics.memory
+        self._statistics = statistics.words
+        self._memory = statistics.memory
         self._seen: dict[int, bytes] = {}
         """The counters of each block of flows at the last call of `has_counted`."""
 
@@ -364,13 +372,16 @@ class _FlowMaps:
 
     def counters(self, number: int) -> tuple[int, int, int]:
         """The packets and bytes of all flows that have had a slot, and the time of the last packet in nanoseconds."""
-        words, first, step = self._statistics, _COUNTERS * number, _COUNTERS * self.array.length
+        words = self._statistics
+        first = _COUNTERS * number
+        step = _COUNTERS * self.array.length
         packets = sum(words[first::step])
         return (packets, sum(words[first + 1 :: step]), max(words[first + 2 :: step])) if packets else (0, 0, 0)
 
     def has_counted(self, block: int) -> bool:
         """Whether the counters of a block of slots have changed since the last call."""
-        size, shard = 8 * _COUNTERS * _BLOCK, 8 * _COUNTERS * self.array.length
+        size = 8 * _COUNTERS * _BLOCK
+        shard = 8 * _COUNTERS * self.array.length
         counters = b"".join([self._memory[at : at + size] for at in range(block * size, flow_table.SHARDS * shard, shard)])
         if self._seen.get(block) == counters:
             return False
@@ -405,7 +416,8 @@ class FlowTable:
         """The maps that get new flows. While the table grows, the second is the larger one."""
         self._blocks: dict[int, dict[int, KernelFlow]] = {}
         """All flows, by their block and their number."""
-        self._numbers, self._mask_numbers = Numbers(self._maps[0].array.length), Numbers(flow_table.MAX_MASKS)
+        self._numbers = Numbers(self._maps[0].array.length)
+        self._mask_numbers = Numbers(flow_table.MAX_MASKS)
         self._by_bits: dict[int, int] = {}
         """The number of each mask."""
         self._listed: Counter[tuple[int, int]] = Counter()
@@ -424,7 +436,8 @@ class FlowTable:
         Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask list.
         """
         mask, values = key
-        known, list_number = self._by_bits.get(mask), _list_of(values[:8])
+        known = self._by_bits.get(mask)
+        list_number = _list_of(values[:8])
         is_listed = known is not None and (list_number, known) in self._listed
         if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
             raise MasksFullError
@@ -455,7 +468,8 @@ class FlowTable:
 
     def read(self, flow: KernelFlow) -> tuple[int, int]:
         """The masked key and the first action of a flow."""
-        slot, words = flow.entries[0][0].array[flow.number], [0] * WORDS
+        slot = flow.entries[0][0].array[flow.number]
+        words = [0] * WORDS
         mask = self._masks[slot.mask]
         for part, value in zip(mask.words[: mask.count], slot.values):
             words[part.word] = value
@@ -509,14 +523,20 @@ class FlowTable:
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
-        packets, octets, used_ns = 0, 0, flow.used_ns
+        packets = 0
+        octets = 0
+        used_ns = flow.used_ns
         for maps, _ in flow.entries:
             own = maps.counters(flow.number)
-            packets, octets, used_ns = packets + own[0], octets + own[1], max(used_ns, own[2])
+            packets = packets + own[0]
+            octets = octets + own[1]
+            used_ns = max(used_ns, own[2])
         if packets == flow.packets:
             return 0, 0, 0.0
-        new_packets, new_octets = packets - flow.packets, octets - flow.octets
-        flow.packets, flow.octets = packets, octets
+        new_packets = packets - flow.packets
+        new_octets = octets - flow.octets
+        flow.packets = packets
+        flow.octets = octets
         if flow.listed in self._listed:
             self._hits[flow.listed] += new_packets
         return new_packets, new_octets, used_ns / 1e9
@@ -547,7 +567,8 @@ class FlowTable:
             yield None
 
     def _copy(self, flow: KernelFlow, larger: _FlowMaps) -> None:
-        array, mask_number = flow.entries[0][0].array, flow.listed[1]
+        array = flow.entries[0][0].array
+        mask_number = flow.listed[1]
         start = flow.number * array.stride
         content = array.memory[start : start + _FLOW.size + 8 * self._masks[mask_number].count]
         digest = _digest(self._secret ^ mask_number, content[_FLOW.size :])
@@ -606,7 +627,8 @@ class FlowTable:
 def _enter(flow: KernelFlow, maps: _FlowMaps, entry_at: int, digest: int, content: bytes) -> None:
     """Write a flow to its slot, and make it reachable. The slot's counters continue from those of earlier flows."""
     packets, octets, _ = maps.counters(flow.number)
-    flow.packets, flow.octets = flow.packets + packets, flow.octets + octets
+    flow.packets = flow.packets + packets
+    flow.octets = flow.octets + octets
     maps.array[flow.number] = content
     fence()
     maps.index[entry_at] = entry_of(digest, flow.number)

@@ -44,8 +44,10 @@ class Tunnels:
     """The datapath's tunnel ports: one for each tunnel type and UDP port."""
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
-        self._kernel, self._intake = kernel, context.intake
-        self.underlay, self._sockets = Underlay(kernel, context.worker), TunnelSockets(joins_datagrams=False)
+        self._kernel = kernel
+        self._intake = context.intake
+        self.underlay = Underlay(kernel, context.worker)
+        self._sockets = TunnelSockets(joins_datagrams=False)
         self.ports = TunnelPorts(context, self._open, self._close)
         self._names: dict[int, dict[Kind, str]] = {}
         """The datapath's tunnel ports by UDP port and kind."""
@@ -136,12 +138,14 @@ class Tunnels:
 
     def send(self, action: TunnelOutput, frames: list[bytes], now: float) -> None:
         """Send the frames of a packet that the eBPF program could not send, but has already counted."""
-        port, counted = action.port, (action.port.tx_packets, action.port.tx_bytes)
+        port = action.port
+        counted = (action.port.tx_packets, action.port.tx_bytes)
         datagrams = encap.datagrams(action, frames, now)
         port.tx_packets, port.tx_bytes = counted
         for unsent in self._sockets.send(datagrams)[:1]:
             port.tx_packets, port.tx_bytes, port.tx_dropped = port.tx_packets - 1, port.tx_bytes - len(frames[0]), port.tx_dropped + 1
-            first, header = datagrams[0], encap.header_of(action)
+            first = datagrams[0]
+            header = encap.header_of(action)
             if (error := error_for(first, frames[0], len(header), unsent.mtu)) is not None:
                 self._receive(Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl))
         if (ends := path_key(action)) is not None:

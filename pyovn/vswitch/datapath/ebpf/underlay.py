@@ -30,9 +30,12 @@ class Underlay:
     """
 
     def __init__(self, kernel: Kernel, worker: Worker) -> None:
-        self._kernel, self._worker = kernel, worker
-        self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
-        self._routes, self._policies = Routes(), Policies()
+        self._kernel = kernel
+        self._worker = worker
+        self._paths = kernel.maps.hash(PATHS)
+        self._peers = kernel.maps.hash(PEERS)
+        self._routes = Routes()
+        self._policies = Policies()
         self._considered: set[tuple[bytes, int]] = set()
         """The tunnel endpoints that need no further check until the host's configuration changes. A received endpoint is paired with
         its input device.

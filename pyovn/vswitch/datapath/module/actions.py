@@ -28,7 +28,8 @@ _READ_ONLY = frozenset((slot.NW_PROTO, slot.NW_FRAG))
 _EVENTS = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 7 | 1 << 10
 """The conntrack events that listeners get: new, related, destroy, mark and label."""
 _COMMIT, _FORCE_COMMIT = (attribute(kind, b"") + u32(CtAttr.EVENTMASK, _EVENTS) for kind in (CtAttr.COMMIT, CtAttr.FORCE_COMMIT))
-_CT_CLEAR, _POP_VLAN = attribute(Action.CT_CLEAR, b""), attribute(Action.POP_VLAN, b"")
+_CT_CLEAR = attribute(Action.CT_CLEAR, b"")
+_POP_VLAN = attribute(Action.POP_VLAN, b"")
 _CT_ZONE = struct.Struct("=HHH2x")
 MAX_LENGTH = 0xFFF0
 
@@ -88,9 +89,11 @@ class Encoder:
         return encoded
 
     def _clone(self, action: dp.Clone) -> bytes:
-        flow, priority = self.flow.copy(), self.priority
+        flow = self.flow.copy()
+        priority = self.priority
         inner = self.encode(action.actions)
-        self.flow, self.priority = flow, priority
+        self.flow = flow
+        self.priority = priority
         return attribute(Action.CLONE, inner)
 
     def _other(self, action: dp.DpAction) -> Iterator[bytes]:
@@ -115,7 +118,8 @@ class Encoder:
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
     def _set(self, action: dp.SetFields) -> bytes:
-        flow, tag = self.flow, self.flow[slot.VLAN_TCI]
+        flow = self.flow
+        tag = self.flow[slot.VLAN_TCI]
         encoded, sets_ports, others = _set_masked(action.slots, flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
         for at, keep, value in others:
             if at != slot.VLAN_TCI and flow[at] & ~keep != value:
@@ -194,14 +198,17 @@ def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, boo
     action.
     """
     left = {at: (keep, value) for at, keep, value in slots}
-    kinds, encoded, sets_ports = [Key.SKB_MARK, Key.ETHERNET], b"", False
+    kinds = [Key.SKB_MARK, Key.ETHERNET]
+    encoded = b""
+    sets_ports = False
     if eth_type in _NETWORK:
         kinds += filter(None, (_NETWORK[eth_type], _TRANSPORT.get(protocol)))
     for kind in kinds:
         layout = LAYOUTS[kind]
         if fields := {at: left.pop(at) for at, _, _ in layout.fields if at in left and at not in _READ_ONLY}:
             sets_ports |= kind in _TRANSPORT.values()
-            values, masks = {at: value for at, (_, value) in fields.items()}, {at: ~keep for at, (keep, _) in fields.items()}
+            values = {at: value for at, (_, value) in fields.items()}
+            masks = {at: ~keep for at, (keep, _) in fields.items()}
             encoded += attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(masks)))
     return encoded, sets_ports, tuple((at, *change) for at, change in left.items())
 

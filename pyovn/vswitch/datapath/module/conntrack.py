@@ -22,12 +22,34 @@ from pyovn.vswitch.datapath.module.families import Families, parsed
 
 log = logging.getLogger("dpif_netlink")
 
-_NETLINK_NETFILTER, _NESTED = 12, 0x8000
-_CT_GET, _CT_DELETE, _TIMEOUT_NEW, _TIMEOUT_DELETE = 0x101, 0x102, 0x800, 0x802
-_TUPLE_ORIG, _TUPLE_REPLY, _STATUS, _PROTOINFO, _HELP, _TIMEOUT, _MARK, _ID, _ZONE, _LABELS = 1, 2, 3, 4, 5, 7, 8, 12, 18, 22
-_TUPLE_IP, _TUPLE_PROTO, _PROTO_NUM, _PROTOINFO_TCP, _TCP_STATE, _HELP_NAME = 1, 2, 1, 1, 1, 1
-_IP_V4_SRC, _IP_V6_SRC = 1, 3
-_CT_STATISTICS, _STATISTICS_ENTRIES, _MARK_MASK, _FILTER = 0x105, 1, 21, 25
+_NETLINK_NETFILTER = 12
+_NESTED = 0x8000
+_CT_GET = 0x101
+_CT_DELETE = 0x102
+_TIMEOUT_NEW = 0x800
+_TIMEOUT_DELETE = 0x802
+_TUPLE_ORIG = 1
+_TUPLE_REPLY = 2
+_STATUS = 3
+_PROTOINFO = 4
+_HELP = 5
+_TIMEOUT = 7
+_MARK = 8
+_ID = 12
+_ZONE = 18
+_LABELS = 22
+_TUPLE_IP = 1
+_TUPLE_PROTO = 2
+_PROTO_NUM = 1
+_PROTOINFO_TCP = 1
+_TCP_STATE = 1
+_HELP_NAME = 1
+_IP_V4_SRC = 1
+_IP_V6_SRC = 3
+_CT_STATISTICS = 0x105
+_STATISTICS_ENTRIES = 1
+_MARK_MASK = 21
+_FILTER = 25
 _IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
 """The flag in `_FILTER` that enables the comparison of each address or protocol attribute."""
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
@@ -77,7 +99,8 @@ def _tuple(key: Key) -> bytes:
 
 
 def _connection(attrs: Mapping[int, bytes]) -> Connection:
-    zone, tcp = _be(attrs.get(_ZONE, b"")), dict(attributes(dict(attributes(attrs.get(_PROTOINFO, b""))).get(_PROTOINFO_TCP, b"")))
+    zone = _be(attrs.get(_ZONE, b""))
+    tcp = dict(attributes(dict(attributes(attrs.get(_PROTOINFO, b""))).get(_PROTOINFO_TCP, b"")))
     return Connection(
         _key(zone, attrs[_TUPLE_ORIG]),
         _key(zone, attrs[_TUPLE_REPLY]),
@@ -92,7 +115,8 @@ def _connection(attrs: Mapping[int, bytes]) -> Connection:
 
 def _filter(wanted: CtFlush) -> bytes:
     """The attributes that make the kernel filter a dump by IPv4 addresses, protocol, ports and mark. Linux before 5.8 ignores them."""
-    tuples, flags = b"", b""
+    tuples = b""
+    flags = b""
     for kind, ends in ((_TUPLE_ORIG, wanted.original), (_TUPLE_REPLY, wanted.reply)):
         addresses = {_IP_V4_SRC: ends.src, _IP_V4_SRC + 1: ends.dst} if wanted.family == 4 else {}
         ports = {2: ends.src_port, 3: ends.dst_port} if wanted.protocol in (TCP, UDP) else {}
@@ -126,7 +150,8 @@ class KernelConnections:
     """The `Connections` interface for Linux's connection tracking. Zone 0 is shared with the host."""
 
     def __init__(self, families: Families) -> None:
-        self._families, self._netfilter = families, Channel(_NETLINK_NETFILTER)
+        self._families = families
+        self._netfilter = Channel(_NETLINK_NETFILTER)
         self._policies: dict[tuple[int, int, int], bytes] = {}
         """The names of timeout policies by zone, family and protocol."""
 
@@ -190,7 +215,8 @@ class KernelConnections:
         data = b"".join(attribute(at, struct.pack(">I", each)) for at, each in enumerate(seconds, 1) if each is not None)
         if not data:
             return
-        name, (zone, family, protocol) = b"pyovn_%d_%d_%d" % kind, kind
+        name = b"pyovn_%d_%d_%d" % kind
+        zone, family, protocol = kind
         body = attribute(_TIMEOUT_NAME, name + b"\0") + attribute(_TIMEOUT_L3PROTO, b"\0" + _head(family)[:1])
         body += attribute(_TIMEOUT_L4PROTO, bytes((protocol,))) + attribute(_TIMEOUT_DATA | _NESTED, data)
         try:

@@ -26,7 +26,8 @@ log = logging.getLogger("dpif_netlink")
 
 _MAGIC = b"pyo"
 """The prefix of the UFIDs that pyovn assigns. The next byte is the generation of the process that installed the flow."""
-_STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
+_STATS = struct.Struct("=QQ")
+_USED = struct.Struct("=Q")
 _UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
@@ -137,7 +138,8 @@ class FlowTable:
         for found in replies:
             flow = self.flows.get(found.get(FlowAttr.UFID, b""))
             if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
-                (packets, length), used = _STATS.unpack(found[FlowAttr.STATS]), _USED.unpack(found[FlowAttr.USED])[0] / 1000
+                packets, length = _STATS.unpack(found[FlowAttr.STATS])
+                used = _USED.unpack(found[FlowAttr.USED])[0] / 1000
                 # Ignore a dump that is older than a reply already seen. Otherwise, lower counts mean that the flow was recreated and
                 # counts from zero.
                 if packets > flow.packets or used > flow.used:

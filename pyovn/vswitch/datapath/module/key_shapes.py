@@ -42,7 +42,8 @@ class ParsedKey:
         for reader in shape.readers:
             reader.read(key, flow)
         flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
-        self.in_port, self.recirc_id = flow[slot.IN_PORT], flow[slot.RECIRC_ID]
+        self.in_port = flow[slot.IN_PORT]
+        self.recirc_id = flow[slot.RECIRC_ID]
         flow[slot.IN_PORT] = flow[slot.RECIRC_ID] = 0
         self.tunnel: TunnelKey | None = parse_tunnel(key[shape.tunnel_start : shape.tunnel_end]) if shape.tunnel_end else None
 
@@ -52,7 +53,8 @@ class _Reader:
     """Reads the fields of a key that have one byte order. They are given as (index in `PacketFields`, first byte, end)."""
 
     def __init__(self, fields: list[tuple[int, int, int]], order: str) -> None:
-        codes, before = "<" if order == "little" else ">", 0
+        codes = "<" if order == "little" else ">"
+        before = 0
         self._slots: list[int] = []
         for at, start, end in sorted(fields, key=itemgetter(1)):
             codes += f"{start - before}x{_CODES.get(end - start, f'{end - start}s')}"
@@ -76,9 +78,11 @@ class KernelMask:
 
     def __init__(self, attributes: bytes, matched: list[tuple[int, bytes]]) -> None:
         self.attributes = attributes
-        codes, end = "=", 0
+        codes = "="
+        end = 0
         for start, bits in matched:
-            codes, end = f"{codes}{start - end}x{len(bits)}s", start + len(bits)
+            codes = f"{codes}{start - end}x{len(bits)}s"
+            end = start + len(bits)
         self._unpack = Struct(codes).unpack_from
         self._bits = int.from_bytes(b"".join([bits for _, bits in matched]))
         self._size = sum([len(bits) for _, bits in matched])
@@ -118,7 +122,8 @@ _shapes: dict[tuple[int, int], list[KeyShape]] = {}
 
 def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
     """The layout of a flow key's attributes, from the cache if possible."""
-    number, known = int.from_bytes(key), _shapes.setdefault((len(key), vlan_limit), [])
+    number = int.from_bytes(key)
+    known = _shapes.setdefault((len(key), vlan_limit), [])
     for shape in known:
         if number & shape.structure_bits == shape.structure:
             return shape

@@ -29,7 +29,8 @@ class Layout(NamedTuple):
 
     def pack(self, values: Mapping[int, int]) -> bytes:
         """Encode the structure from values keyed by index in `PacketFields`. Missing fields are zero."""
-        data, order = bytearray(self.size), NATIVE if self.is_native else _NETWORK
+        data = bytearray(self.size)
+        order = NATIVE if self.is_native else _NETWORK
         for at, start, end in self.fields:
             if value := values.get(at):
                 data[start:end] = (value % (1 << 8 * (end - start))).to_bytes(end - start, order)

@@ -193,7 +193,8 @@ class ModuleProvider:
     def _delete_stale_vports(self) -> None:
         wanted = {0, *self._numbers_in_use()}
         for found in list(self._families.dump(self._families.vport)):
-            number, name = number_in(found[Vport.PORT_NO]), _name_in(found)
+            number = number_in(found[Vport.PORT_NO])
+            name = _name_in(found)
             if number not in wanted:
                 vports.detach(self._families, number)
                 if name.startswith(_TUNNEL_DEVICES):

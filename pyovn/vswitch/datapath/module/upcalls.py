@@ -20,7 +20,8 @@ from pyovn.runtime.linux.netlink import RECEIVED, SOL_NETLINK, attributes
 from pyovn.vswitch.datapath.module.uapi import Key, PacketAttr, Tunnel
 
 MAX_READ = 4 * batch.NUMBER
-_NO_ENOBUFS, _NLMSG_HEADER = 5, 16
+_NO_ENOBUFS = 5
+_NLMSG_HEADER = 16
 _FAMILY_HEADER: Final = 8
 _HEADER: Final = 4
 _KIND: Final = 0x3FFF
@@ -73,7 +74,8 @@ class Upcall:
         """The attributes that must be passed back to execute the packet."""
         at = _FAMILY_HEADER
         while at + _HEADER <= len(message):
-            size, kind = max(_u16(message, at), _HEADER), _u16(message, at + 2) & _KIND
+            size = max(_u16(message, at), _HEADER)
+            kind = _u16(message, at + 2) & _KIND
             end = at + (size + 3 & ~3)
             if kind == _PACKET:
                 self.frame = message[at + _HEADER : at + size]
@@ -91,9 +93,12 @@ class Upcall:
 
     def _classify(self) -> None:
         """Find the input port and the destination. The kernel writes the tunnel before the port, so the scan stops at the port."""
-        key, tunnel, at = self.key, b"", 0
+        key = self.key
+        tunnel = b""
+        at = 0
         while at + 2 * _HEADER <= len(key):
-            size, kind = max(_u16(key, at), _HEADER), _u16(key, at + 2) & _KIND
+            size = max(_u16(key, at), _HEADER)
+            kind = _u16(key, at + 2) & _KIND
             if kind == _IN_PORT:
                 self.port = _NUMBER.unpack_from(key, at + _HEADER)[0]
                 break

@@ -126,7 +126,11 @@ class Entry:
     __slots__ = ("absent", "chain", "found", "rewriting", "source")
 
     def __init__(self, source: BridgePort, chain: Chain, rewriting: Rewriting, found: list[Visit], absent: Sequence[Key] = ()) -> None:
-        self.source, self.chain, self.rewriting, self.found, self.absent = source, chain, rewriting, found, absent
+        self.source = source
+        self.chain = chain
+        self.rewriting = rewriting
+        self.found = found
+        self.absent = absent
 
 
 class Pattern(NamedTuple):
@@ -198,7 +202,8 @@ class ExactMatchCache:
                 continue
             if (passes := find_alike(tracker, tracking, ports, now)) is None:
                 continue
-            how, segment = entry.rewriting, NO_SEGMENT
+            how = entry.rewriting
+            segment = NO_SEGMENT
             if tracking.absent:
                 read = read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) if how.tcp_at else NO_SEGMENT
                 if read is None or (offload is None and not _is_intact(how, frame)):
@@ -239,8 +244,12 @@ class ExactMatchCache:
 
         In that case nothing has changed, except the TCP state described in `advance_all`.
         """
-        chain, how, passes = entry.chain, entry.rewriting, entry.found
-        output, changes, size = chain.exit, self._ofproto.changes, len(frame)
+        chain = entry.chain
+        how = entry.rewriting
+        passes = entry.found
+        output = chain.exit
+        changes = self._ofproto.changes
+        size = len(frame)
         if output is None or (offload is not None and (offload.start, offload.offset) != how.offloaded):
             return False
         if changes.revalidated != changes.version and not _is_current(self._ofproto, chain):
@@ -297,9 +306,12 @@ class ExactMatchCache:
             return 0
         if not self.forward(tracker, entry, first, offload, now):
             return 0
-        how, output, frames = entry.rewriting, entry.chain.exit, []
+        how = entry.rewriting
+        output = entry.chain.exit
+        frames = []
         read = header_reader(how.skip, how.is_ipv4)
-        length, headers = len(first), read(first)
+        length = len(first)
+        headers = read(first)
         is_checked = offload is None and bool(entry.found or entry.absent)
         # Precompute the checksum test of `_is_intact`. The UDP length needs no check, because it equals that of the first frame.
         covered = slice(how.addresses.start, end := _end_of(how, first))
@@ -407,7 +419,8 @@ def _is_current(ofproto: Ofproto, chain: Chain) -> bool:
 
 def _rewriting_of(trail: Trail) -> Rewriting | None:
     """The header changes that turned the received frame into the sent one."""
-    before, after = read_headers(trail.received), read_headers(trail.sent)
+    before = read_headers(trail.received)
+    after = read_headers(trail.sent)
     if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
         return None
     how = compare(before, after)

@@ -50,8 +50,10 @@ from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
 from pyovn.vswitch.tunnel.unknown_source import count_unknown_source
 
-RUNTS, TOO_DEEP = counter("datapath_drop_rx_invalid_packet"), counter("datapath_drop_recirc_error")
-BAD_TUNNEL_OPTIONS, CONGESTED = counter("drop_action_invalid_tunnel_metadata"), counter("drop_action_congestion")
+RUNTS = counter("datapath_drop_rx_invalid_packet")
+TOO_DEEP = counter("datapath_drop_recirc_error")
+BAD_TUNNEL_OPTIONS = counter("drop_action_invalid_tunnel_metadata")
+CONGESTED = counter("drop_action_congestion")
 
 MAX_RECIRC_DEPTH = 32
 """Maximum number of recirculations of a packet before it is dropped."""
@@ -117,7 +119,8 @@ def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float
 def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
     """Process a datagram received on a tunnel's UDP port, or several equal-sized datagrams that GRO has joined."""
     arrival = arrival_of(dp.tunnels_from, dp.arrivals, datagram)
-    payload, size = datagram.payload, datagram.size
+    payload = datagram.payload
+    size = datagram.size
     frame = b"" if arrival is None else payload[arrival.size :]
     if not size:
         if arrival is not None:
@@ -128,7 +131,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
     if arrival is not None and is_one_packet(frame):
         # Check the segments strictly: `size` describes the VM's own UDP segments, and if these also look like tunnel headers,
         # misreading them could leak data between networks.
-        offload, second = left_open(frame, size), datagram._replace(payload=payload[size : 2 * size])
+        offload = left_open(frame, size)
+        second = datagram._replace(payload=payload[size : 2 * size])
         if offload is None or is_cut_fine(frame, offload) or arrival_of(dp.tunnels_from, {}, second) is not None:
             arrival.port.rx_errors += 1
         else:
@@ -147,7 +151,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
 
 def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, frame: bytes, offload: Offload | None, *, now: float) -> None:
     """Process the inner frame of a tunnel's datagrams."""
-    port, got = arrival.port, arrival.got
+    port = arrival.port
+    got = arrival.got
     ingress = dp.ports[port.name]
     if len(frame) < MIN_FRAME:
         RUNTS.count += 1
@@ -171,7 +176,8 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
         return
     flow = packet.flow
     encap.write_fields(flow, got, family=datagram.family, remote=datagram.remote, local=datagram.local)
-    flow[slot.TUN_TOS], flow[slot.TUN_TTL] = datagram.tos, datagram.ttl
+    flow[slot.TUN_TOS] = datagram.tos
+    flow[slot.TUN_TTL] = datagram.ttl
     has_valid_options = encap.write_options(flow, got, arrival.bridge.tlv.values())
     if not has_valid_options or not encap.take_congestion(flow, datagram.tos):
         (CONGESTED if has_valid_options else BAD_TUNNEL_OPTIONS).count += 1
@@ -197,7 +203,8 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
     if depth > MAX_RECIRC_DEPTH:
         TOO_DEEP.count += 1
         return
-    ofproto, length = dp.ofproto, packet.length
+    ofproto = dp.ofproto
+    length = packet.length
     megaflow = find(ofproto, point, packet.flow)
     if megaflow is not None:
         ofproto.hits += 1
@@ -295,7 +302,8 @@ def _reassemble(dp: DatapathState, packet: Packet, zone: int, now: float) -> boo
     if whole is None:
         tracker.sweep_at = min(tracker.sweep_at, now + fragments.LIFE_S)
         return False
-    packet.frame, packet.reassembled = whole.frame, (whole.mru, whole.identification)
+    packet.frame = whole.frame
+    packet.reassembled = (whole.mru, whole.identification)
     return True
 
 

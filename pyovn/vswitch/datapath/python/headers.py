@@ -52,9 +52,11 @@ headers.
 
 def read_headers(frame: bytes) -> Headers | None:
     """Parse the headers of a frame with at most one VLAN tag. None if the frame is not eligible for the exact-match cache."""
-    vlan, at = None, 14
+    vlan = None
+    at = 14
     if frame[12:14] == b"\x81\x00":
-        vlan, at = int.from_bytes(frame[14:16], "big"), 18
+        vlan = int.from_bytes(frame[14:16], "big")
+        at = 18
     eth_type = int.from_bytes(frame[at - 2 : at], "big")
     if eth_type == ETH_IPV4:
         return _ipv4(frame, at, vlan)

@@ -132,7 +132,9 @@ class UserspaceConnections:
             yield
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        limits, default, counts = self._tracker.limits, self._tracker.default_limit, self._tracker.zone_counts
+        limits = self._tracker.limits
+        default = self._tracker.default_limit
+        counts = self._tracker.zone_counts
         return default, [ZoneLimit(zone, limits.get(zone, default), counts.get(zone, 0)) for zone in zones or sorted(limits)]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
@@ -154,7 +156,8 @@ def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
 def describe(connection: CtEntry, now: float) -> Connection:
     """Convert a conntrack entry to the `Connection` of the datapath interface."""
     states = (_TCP_STATES[connection.state],) * 3 if connection.state in _TCP_STATES else ()
-    key, wire = connection.original, reversed_key(connection.reply)
+    key = connection.original
+    wire = reversed_key(connection.reply)
     holds = {
         Status.SEEN_REPLY: connection.replied,
         Status.ASSURED: connection.assured,

@@ -47,14 +47,16 @@ class Rewriting:
 
 def compare(before: Headers, after: Headers) -> Rewriting:
     """The change from headers `before` to headers `after`, of the same family and protocol."""
-    is_ipv4, protocol = before.eth_type == ETH_IPV4, before.protocol
+    is_ipv4 = before.eth_type == ETH_IPV4
+    protocol = before.protocol
     tag = b"" if after.vlan is None else b"\x81\x00" + after.vlan.to_bytes(2, "big")
     link = after.macs + tag + after.eth_type.to_bytes(2, "big")
     is_ping = protocol in (ICMP, ICMPV6)
     moved = before.addresses != after.addresses or before.ports != after.ports
     addresses = _halves(after.addresses) - _halves(before.addresses)
     ports = _halves(after.ports) - _halves(before.ports)
-    skip, header = 14 if before.vlan is None else 18, 20 if is_ipv4 else 40
+    skip = 14 if before.vlan is None else 18
+    header = 20 if is_ipv4 else 40
     return Rewriting(
         skip,
         link,
@@ -98,7 +100,8 @@ def apply(how: Rewriting, frame: bytes, is_open: bool) -> bytes:
     out = bytearray(how.link + frame[how.skip : SHORT])
     at = how.network
     if how.is_ipv4:
-        out[at + 1], out[at + 8] = how.tos, how.ttl
+        out[at + 1] = how.tos
+        out[at + 8] = how.ttl
         if how.header_change:
             _adjust(out, at + 10, how.header_change)
         at += 12
@@ -120,7 +123,8 @@ def _fix_transport(out: bytearray, how: Rewriting, is_open: bool) -> None:
         total = (out[at] << 8 | out[at + 1]) + how.address_change
         out[at : at + 2] = (total % 0xFFFF or 0xFFFF).to_bytes(2, "big")
         return
-    change, is_optional = how.address_change + how.port_change, how.protocol == UDP
+    change = how.address_change + how.port_change
+    is_optional = how.protocol == UDP
     if change and not (is_optional and not out[at] and not out[at + 1]):
         _adjust(out, at, change)
         if is_optional and not out[at] and not out[at + 1]:
@@ -130,4 +134,5 @@ def _fix_transport(out: bytearray, how: Rewriting, is_open: bool) -> None:
 def _adjust(out: bytearray, at: int, change: int) -> None:
     """Update the checksum at offset `at` for data whose sum has changed by `change`."""
     total = ((out[at] << 8 | out[at + 1]) - change) % 0xFFFF
-    out[at], out[at + 1] = total >> 8, total & 0xFF
+    out[at] = total >> 8
+    out[at + 1] = total & 0xFF

@@ -18,7 +18,8 @@ def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
 
     As with Linux's Geneve and VXLAN devices, the error arrives through the same tunnel, with the packet's own tunnel header.
     """
-    effect, ingress = unsent.effect, dp.ports.get(unsent.effect.interface)
+    effect = unsent.effect
+    ingress = dp.ports.get(unsent.effect.interface)
     if ingress is None:
         return
     if isinstance(effect, Transmit):
@@ -26,7 +27,8 @@ def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
         return
     first = effect.payload[: effect.size or None]
     frame = decode(ingress.port.kind, first).frame
-    header, packets = first[: len(first) - len(frame)], -(-len(effect.payload) // len(first))
+    header = first[: len(first) - len(frame)]
+    packets = -(-len(effect.payload) // len(first))
     _count_dropped(ingress.port, packets, len(effect.payload) - packets * len(header))
     if (error := error_for(effect, frame, len(header), unsent.mtu)) is not None:
         receive_datagram(dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)

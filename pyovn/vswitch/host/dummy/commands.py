@@ -10,7 +10,8 @@ from pyovn.vswitch.host.dummy.devices import Dummies, DummyDevice
 from pyovn.vswitch.model.underlay import add_address
 from pyovn.vswitch.text.flow_keys import parse_flow_key
 
-MIN_FRAME, MIN_LENGTH = 14, 60
+MIN_FRAME = 14
+MIN_LENGTH = 60
 
 
 def offer_dummies(commands: Commands, dummies: Dummies) -> None:
@@ -22,7 +23,8 @@ def offer_dummies(commands: Commands, dummies: Dummies) -> None:
         return dummies.devices[name]
 
     def receive(words: list[str]) -> str:
-        device, frames = device_of(words[0], "no such dummy netdev"), words[1:]
+        device = device_of(words[0], "no such dummy netdev")
+        frames = words[1:]
         if frames[0] == "--qid":
             if len(frames) < 3 or not frames[1].isdecimal() or int(frames[1]) >= device.queues:
                 raise CommandError("bad rx queue id.")
@@ -67,7 +69,8 @@ def offer_dummies(commands: Commands, dummies: Dummies) -> None:
 
 def _frames(words: list[str]) -> list[bytes]:
     """The frames described by arguments: hexadecimal digits, or flow keys with an optional length."""
-    frames, rest = [], list(words)
+    frames = []
+    rest = list(words)
     while rest:
         word = rest.pop(0)
         length = 0

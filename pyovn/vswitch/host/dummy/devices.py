@@ -32,7 +32,8 @@ from pyovn.vswitch.switch import Switch
 
 FIRST_MAC = 0xAA55AA550000
 MTU = 1500
-HEADER, TAG = 14, 4
+HEADER = 14
+TAG = 4
 MAX_STEPS = 64
 
 

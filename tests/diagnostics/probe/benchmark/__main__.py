@@ -29,7 +29,11 @@ PATHS = {
     "metadata": [Traffic("vm1", METADATA, "metadata")],
     "late": [Traffic("vm1", VMS["late"].addresses[0], kind) for kind in KINDS],
 }
-CAUSE, HOP, MISSED, WRONG_YES, SKIPPED = "cause", "hop", "missed", "wrong yes", "skipped"
+CAUSE = "cause"
+HOP = "hop"
+MISSED = "missed"
+WRONG_YES = "wrong yes"
+SKIPPED = "skipped"
 FIX_S = 15
 
 

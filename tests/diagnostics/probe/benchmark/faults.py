@@ -4,7 +4,11 @@ from typing import NamedTuple
 
 from tests.diagnostics.probe.benchmark.site import DNS_SERVER, WIRES
 
-PROVIDER, TUNNELS, MTUS, SERVICES, IDENTITY = "provider networks", "tunnels", "MTUs", "DNS and metadata", "identity and certificates"
+PROVIDER = "provider networks"
+TUNNELS = "tunnels"
+MTUS = "MTUs"
+SERVICES = "DNS and metadata"
+IDENTITY = "identity and certificates"
 
 
 class Fault(NamedTuple):

@@ -5,7 +5,8 @@ import sys
 from contextlib import suppress
 
 DATA = bytes(6000)
-NAME, ADDRESS = b"\3www\7example\3org\0", bytes((192, 0, 2, 8))
+NAME = b"\3www\7example\3org\0"
+ADDRESS = bytes((192, 0, 2, 8))
 PATIENCE_S = 2
 
 

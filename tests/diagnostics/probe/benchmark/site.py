@@ -15,7 +15,8 @@ from pyovn.lab.real.real_network import RealNetwork
 PYOVN = Path(sys.executable).with_name("pyovn")
 GUEST = f"{sys.executable} -I -S {Path(__file__).with_name('guest.py')}"
 WIRES = "the wires"
-METADATA, DNS_SERVER = "169.254.169.254", "172.16.0.53"
+METADATA = "169.254.169.254"
+DNS_SERVER = "172.16.0.53"
 PATIENCE_S = 60
 QUIET = ">/dev/null 2>&1 </dev/null"
 

@@ -10,7 +10,9 @@ from pyovn.ebpf.compiler import _translate
 from pyovn.ebpf.operations import Function, allocate
 from pyovn.vswitch.datapath.ebpf.program import programs, upkeep
 
-MAX_FRAMES, MAX_STACK, FRAME_UNIT = 8, 512, 32
+MAX_FRAMES = 8
+MAX_STACK = 512
+FRAME_UNIT = 32
 
 
 @cache

@@ -27,7 +27,8 @@ SLOTS = {ETH_IPV4: (slot.NW_SRC, slot.NW_DST, *COMMON), ETH_IPV6: (slot.IPV6_SRC
 def test_ebpf_program_and_daemon_select_the_same_bucket(seed):
     random = Random(seed)
     eth_type = random.choice(list(SLOTS))
-    fields, slots = keys.fields_for(eth_type), random.sample(SLOTS[eth_type], random.randint(0, 6))
+    fields = keys.fields_for(eth_type)
+    slots = random.sample(SLOTS[eth_type], random.randint(0, 6))
     values = [random.choice((0, fields[at].ones, random.randint(0, fields[at].ones))) for at in slots]
     ids = random.sample([*range(40), 0xFFFFFF00], random.choice((2, 3, 30)))
     wanted = Choice(random.choice((0, 2**64 - 1)), tuple(slots), tuple(ids))

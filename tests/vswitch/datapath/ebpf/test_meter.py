@@ -11,8 +11,10 @@ MS = 1_000_000
 
 def flood(monkeypatch, step_ns):
     """Offer one packet per millisecond for four seconds to a meter of 50 packets/s, and return the times in ms of those that pass."""
-    state, passed = meter.Meter(is_by_packets=True, count=1, step_ns=step_ns), []
-    state.bands[0].rate, state.bands[0].burst_ns = 50, 1000 * MS
+    state = meter.Meter(is_by_packets=True, count=1, step_ns=step_ns)
+    passed = []
+    state.bands[0].rate = 50
+    state.bands[0].burst_ns = 1000 * MS
     for now in range(4000):
         monkeypatch.setattr(meter, "monotonic_ns", lambda now=now: (10_000 + now) * MS)
         passed += [now] * meter.admits(state, 100)

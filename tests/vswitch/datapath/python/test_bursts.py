@@ -22,7 +22,8 @@ def one_by_one(effects):
     """Split segmented `Udp` effects into single datagrams, as they appear on the wire."""
     for effect in effects:
         if isinstance(effect, Udp) and effect.size:
-            payload, size = effect.payload, effect.size
+            payload = effect.payload
+            size = effect.size
             yield from (effect._replace(payload=payload[at : at + size], size=0) for at in range(0, len(payload), size))
         else:
             yield effect
@@ -37,7 +38,8 @@ def random_burst(random, lengths):
 
 @pytest.mark.parametrize("actions", ["dec_ttl,output:{p2}", "mod_vlan_vid:7,mod_nw_dst:10.0.0.9,output:{p2}", "mod_tp_src:7,output:{p3}"])
 def test_batch_forwarding_gives_the_same_frames_and_counters_as_single_packets(actions):
-    random, together = Random(1), 0
+    random = Random(1)
+    together = 0
     warm, cold = pair = [make_board("p1", "p2", ("p3", "geneve", {"remote_ip": "192.0.2.2"})) for _ in range(2)]
     cold.switch.userspace.cache.is_enabled = False
     for board in pair:
@@ -67,7 +69,8 @@ def test_batch_forwarding_gives_the_same_frames_and_counters_as_single_packets(a
 @pytest.mark.parametrize("tag", [b"", b"\x81\x00\x00\x07"])
 @pytest.mark.parametrize("family", [4, 6])
 def test_frame_with_different_headers_is_not_forwarded_in_the_batch(family, tag):
-    board, frame = make_board("p1", "p2"), samples.udp(family, 1, 2, 1000, 53)
+    board = make_board("p1", "p2")
+    frame = samples.udp(family, 1, 2, 1000, 53)
     frame = frame[:12] + tag + frame[12:]
     board.ask(parse_rule("actions=output:2"))
     board.send("p1", frame)
@@ -97,7 +100,8 @@ def test_datagram_with_a_bad_checksum_or_length_is_not_forwarded_in_a_tracked_ba
 
 
 def test_inner_udp_segments_are_not_parsed_as_tunnel_headers():
-    board, size = make_board("p1", ("p2", "geneve", {"remote_ip": "192.0.2.2", "key": "flow"})), 100
+    board = make_board("p1", ("p2", "geneve", {"remote_ip": "192.0.2.2", "key": "flow"}))
+    size = 100
     board.ask(parse_rule("actions=output:{p1}".format(**board.numbers())))
     forged = encode_geneve(9, (), udp("10.0.0.1", "10.0.0.2", 1000, 53))
     for payload, passes in ((bytes(300), True), (bytes(size - 8 - 42) + forged, False)):

@@ -43,13 +43,16 @@ def random_burst(random: Random) -> list[bytes | OffloadedFrame]:
 @pytest.mark.parametrize("pipeline", PIPELINES)
 @pytest.mark.parametrize("seed", range(3))
 def test_cache_gives_the_same_frames_packet_ins_and_meter_counters_as_the_megaflows(pipeline, seed):
-    random, pair = Random(seed), make_pair()
+    random = Random(seed)
+    pair = make_pair()
     meters = [random_meter(random, MeterCommand.ADD, meter_id) for meter_id in (1, 2)]
     for board in pair:
         assert board.ask(*meters) == []
         board.add(*(f"table={table},ip actions={actions}" for table, actions in enumerate(PIPELINES[pipeline])))
     for _ in range(100):
-        frames, pause, results = random_burst(random), random.choice((0, 0, 0.125, 1)), []
+        frames = random_burst(random)
+        pause = random.choice((0, 0, 0.125, 1))
+        results = []
         changes = [random_meter(random, MeterCommand.MODIFY, random.choice((1, 2)))] * (random.random() < 0.05)
         for board in pair:
             board.now += pause
@@ -62,7 +65,9 @@ def test_cache_gives_the_same_frames_packet_ins_and_meter_counters_as_the_megafl
 
 
 def test_only_logged_packets_go_through_the_megaflows(monkeypatch):
-    board, slow, by_megaflows = make_board(*PORTS), [], forward._by_megaflows
+    board = make_board(*PORTS)
+    slow = []
+    by_megaflows = forward._by_megaflows
     board.ask(MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS, (Band(1000),)), MeterMod(MeterCommand.ADD, 2, MeterFlag.PKTPS, (Band(5),)))
     board.add(f"ip actions=meter:1,{LOG},2")
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (slow.append(arguments), by_megaflows(*arguments)))

@@ -16,7 +16,11 @@ pytestmark = [pytest.mark.long, pytest.mark.essential]
 PORTS = ("p1", "p2", "p3")
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.1.1")
 MARKING = "table=1,priority=6,tcp,ct_state=+est+trk actions=ct(commit,zone=1,exec(set_field:1->ct_mark)),resubmit(,2)"
-ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
+ACK = 0x10
+SYN = 0x02
+SYN_ACK = 0x12
+FIN_ACK = 0x11
+RST = 0x04
 
 
 def make_pair() -> tuple[Board, Board]:
@@ -51,8 +55,10 @@ def random_rules(random: Random) -> list[str]:
 
 def random_frame(random: Random) -> bytes:
     """A frame from a small set of connections, so that most frames hit the cache."""
-    src, dst = random.choice(HOSTS), random.choice((*HOSTS, "10.9.0.1"))
-    sport, dport = random.choice((1000, 1001)), random.choice((53, 80, 81))
+    src = random.choice(HOSTS)
+    dst = random.choice((*HOSTS, "10.9.0.1"))
+    sport = random.choice((1000, 1001))
+    dport = random.choice((53, 80, 81))
     if random.random() < 0.3:
         sport, dport = dport, sport
     kind = random.random()
@@ -70,14 +76,16 @@ def random_frame(random: Random) -> bytes:
 @pytest.mark.parametrize("seed", range(60))
 def test_exact_match_cache_gives_the_same_frames_and_counters_as_the_megaflows(seed):
     random = Random(seed)
-    pair, rules = make_pair(), random_rules(random)
+    pair = make_pair()
+    rules = random_rules(random)
     for board in pair:
         board.ask(*(parse_rule(rule) for rule in rules))
     pool = [(random.choice(PORTS), random_frame(random)) for _ in range(12)]
     for step in range(300):
         port, frame = random.choice(pool)
         if random.random() < 0.1:
-            port, frame = random.choice(pool)[0], random_frame(random)
+            port = random.choice(pool)[0]
+            frame = random_frame(random)
         out = [board.send(port, frame) for board in pair]
         assert out[0] == out[1], f"step {step}: {port} {frame.hex()}"
         if random.random() < 0.03:
@@ -97,7 +105,8 @@ class PatternRecorder:
     """
 
     def __init__(self, cache, forwarded):
-        self._cache, self._forwarded = cache, forwarded
+        self._cache = cache
+        self._forwarded = forwarded
 
     def __getattr__(self, name):
         return getattr(self._cache, name)
@@ -112,10 +121,13 @@ class PatternRecorder:
 @pytest.mark.parametrize("seed", range(30))
 def test_cache_entries_copied_from_another_connection_give_the_same_result_as_megaflows(seed):
     """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full table."""
-    random, pair, repeated = Random(seed), make_pair(), []
+    random = Random(seed)
+    pair = make_pair()
+    repeated = []
     for board in pair:
         board.switch.userspace.cache = PatternRecorder(board.switch.userspace.cache, repeated)
-    show, nat = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15]", random.choice(("", ",nat(src)"))
+    show = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15]"
+    nat = random.choice(("", ",nat(src)"))
     for board in pair:
         board.switch.userspace.conntrack.max_connections = 1000 if seed % 3 else 40
         board.add(
@@ -170,7 +182,8 @@ TRANSLATIONS = (
 @pytest.mark.parametrize("seed", range(3))
 def test_cache_entries_copied_from_another_connection_give_the_same_result_with_nat(nat, seed):
     """Two clients and two servers use only a few ports, so that translations collide."""
-    random, pair = Random(seed), make_pair()
+    random = Random(seed)
+    pair = make_pair()
     for board in pair:
         board.add(*translating(nat))
     for _ in range(150):
@@ -194,7 +207,9 @@ def test_cache_entries_copied_from_another_connection_give_the_same_result_with_
 
 @pytest.mark.parametrize("nat", ["src=10.9.0.1", "dst=10.0.1.2", "dst=10.0.1.2:80"])
 def test_only_the_first_nat_connection_between_two_hosts_goes_through_the_megaflows(nat, monkeypatch):
-    board, passed, enter = make_board(*PORTS), set(), forward._by_megaflows
+    board = make_board(*PORTS)
+    passed = set()
+    enter = forward._by_megaflows
     board.add(*translating(nat))
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.add(port), enter(*arguments)))
     for port in range(1000, 1004):
@@ -206,7 +221,8 @@ def test_only_the_first_nat_connection_between_two_hosts_goes_through_the_megafl
 
 
 def test_packet_with_a_bad_checksum_is_counted_once_when_its_connection_is_cached():
-    board, frame = make_board(*PORTS), udp(HOSTS[0], HOSTS[1], 1000, 80)
+    board = make_board(*PORTS)
+    frame = udp(HOSTS[0], HOSTS[1], 1000, 80)
     board.add("ip actions=ct(commit,zone=1),2")
     before = BAD_CHECKSUM.count
     for each in (frame, frame, frame, frame[:-1] + b"?"):
@@ -224,7 +240,8 @@ def test_mac_flood_does_not_evict_the_cache_entries_of_other_hosts():
     """On a learning switch, a flood of more new MAC addresses than the table holds must not evict two other hosts' cache entries."""
     board = make_board(*PORTS)
     board.ask(parse_rule("actions=NORMAL"))
-    there, back = udp("10.0.0.1", "10.0.0.2", 1, 2), udp("10.0.0.2", "10.0.0.1", 2, 1)
+    there = udp("10.0.0.1", "10.0.0.2", 1, 2)
+    back = udp("10.0.0.2", "10.0.0.1", 2, 1)
     back = back[6:12] + back[:6] + back[12:]
     for _ in range(2):
         board.send("p1", there)

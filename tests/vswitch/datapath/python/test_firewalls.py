@@ -18,7 +18,11 @@ from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
-ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
+ACK = 0x10
+SYN = 0x02
+SYN_ACK = 0x12
+FIN_ACK = 0x11
+RST = 0x04
 FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)
 HOSTS = {1: "10.0.0.1", 2: "10.0.0.2", 3: "10.0.1.1"}
 FIREWALL = (
@@ -61,7 +65,8 @@ def random_rules(random: Random) -> list[str]:
 def random_frame(random: Random) -> tuple[str, bytes]:
     """A random frame between the first two hosts, from one of many connections, and its input port."""
     src, dst = random.choice(((1, 2), (2, 1)))
-    client, server = random.randrange(1000, 1000 + random.choice((2, 40))), random.choice((80, 81, 443))
+    client = random.randrange(1000, 1000 + random.choice((2, 40)))
+    server = random.choice((80, 81, 443))
     ports = (client, server) if src == 1 else (server, client)
     if random.random() < 0.2:
         frame = udp(HOSTS[src], HOSTS[dst], *ports, bytes(random.choice((0, 30))), ttl=random.choice((64, 64, 1)))
@@ -105,7 +110,8 @@ def test_exact_match_cache_gives_the_same_frames_and_conntrack_entries_as_the_me
 
 def test_exact_match_cache_agrees_with_the_megaflows_on_random_conversations_in_two_zones():
     """In these scripts, the entries of a connection in the two zones mostly share one TCP window state (see `CtEntry.twin`)."""
-    pair, twins = make_pair(), set()
+    pair = make_pair()
+    twins = set()
     for board in pair:
         board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
     for seed in range(60):
@@ -143,7 +149,9 @@ def test_connections_taken_over_from_the_ebpf_datapath_keep_working_with_the_cac
 
 
 def test_only_the_tcp_handshake_goes_through_the_megaflows(monkeypatch):
-    board, passed, enter = make_board("p1", "p2", "p3"), [], forward._by_megaflows
+    board = make_board("p1", "p2", "p3")
+    passed = []
+    enter = forward._by_megaflows
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.append(flags), enter(*arguments)))
     for sender, flags in ((1, SYN), (2, SYN_ACK), (1, ACK), (1, ACK), (2, ACK), (1, FIN_ACK), (2, FIN_ACK), (1, ACK)):
@@ -153,7 +161,9 @@ def test_only_the_tcp_handshake_goes_through_the_megaflows(monkeypatch):
 
 
 def test_ordinary_segments_after_the_handshake_use_tcp_header_prediction(monkeypatch):
-    board, tracked_in_full, advance = make_board("p1", "p2", "p3"), [], tcp_tracking.advance
+    board = make_board("p1", "p2", "p3")
+    tracked_in_full = []
+    advance = tcp_tracking.advance
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
     monkeypatch.setattr(tcp_tracking, "advance", lambda *arguments: (tracked_in_full.append(flags), advance(*arguments))[1])
     handshake = (1, SYN, 0), (2, SYN_ACK, 0), (1, ACK, 0)

@@ -39,7 +39,10 @@ FEATURES = {
 
 @pytest.mark.parametrize("feature", FEATURES)
 def test_only_the_first_packets_of_a_connection_go_through_the_megaflows(feature, monkeypatch):
-    net, (commands, more), slow, enter = load(NETWORK), FEATURES[feature], [], ExactMatchCache.follow
+    net = load(NETWORK)
+    commands, more = FEATURES[feature]
+    slow = []
+    enter = ExactMatchCache.follow
     net.must("node1", f"ovn-nbctl --wait=hv {commands}")
     net.must("outside", "ip addr add 198.51.100.2/24 dev eth0")
     for server in ("near", "db", "outside"):

@@ -7,8 +7,10 @@ from tests.vswitch.conntrack.frames import tcp, udp
 from tests.vswitch.datapath.python.test_exact_match import make_pair
 from tests.vswitch.datapath.python.test_firewalls import FIREWALL, beginning, tracked
 
-PORTS, BACK = (1000, 80), (80, 1000)
-SYN, ACK = 2, 16
+PORTS = (1000, 80)
+BACK = (80, 1000)
+SYN = 2
+ACK = 16
 TALKS = {
     "tcp": lambda family: [
         ("p1", tcp(family, 1, 2, PORTS, SYN)), ("p2", tcp(family, 2, 1, BACK, SYN | ACK)),
